@@ -58,3 +58,12 @@ func TestExposure(t *testing.T) {
 		}
 	}
 }
+
+// etcd's unit is not started until it has a quorum, and an operator needs the agent most while it has none.
+func TestAgentDoesNotWaitForEtcd(t *testing.T) {
+	for line := range strings.Lines(read(t, "doproxy.service")) {
+		if strings.HasPrefix(line, "After=") && strings.Contains(line, " etcd.service") {
+			t.Errorf("got %q, want no ordering after etcd.service", line)
+		}
+	}
+}

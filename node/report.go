@@ -43,6 +43,7 @@ const (
 	SourceRoutes
 	SourceProgram
 	SourceEtcd
+	SourceVoters
 	sourceCertificateFiles
 	sourceBusyPorts
 	sourceUpdates

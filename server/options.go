@@ -12,6 +12,7 @@ import (
 
 	"github.com/doproxy/doproxy/internal/container"
 	"github.com/doproxy/doproxy/internal/keyring/secrets"
+	"github.com/doproxy/doproxy/internal/model/etcdhealth"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
@@ -71,6 +72,8 @@ type Options struct {
 	// StoreAdmin and Migrator are nil on a node that has no raft.address.
 	StoreAdmin StoreAdmin
 	Migrator   Migrator
+	// EtcdStatus asks etcd's members for their status. It is nil unless the inventory is in etcd.
+	EtcdStatus func(context.Context) etcdhealth.Status
 
 	// Quotas limit each caller on this node. Nil means quota.DefaultLimits.
 	Quotas *quota.Quotas

@@ -53,12 +53,14 @@ func (s *Server) buildServices(o *Options, store *txn.Store) {
 		Store: store, Editor: editor, Forecaster: forecaster, Views: views, WatchRelease: s.operations.WatchRelease,
 	}
 	s.dropletRPCs = &dropletservice.Service{Store: store, Forecaster: forecaster, Views: views, StoredSuccess: s.operations.StoredSuccess}
+	stores := &storeservice.Service{
+		Store: store, Logger: o.Logger, StoreName: o.StoreName, StoreAdmin: o.StoreAdmin, Migrator: o.Migrator,
+		ReplacementWarning: o.Local.ReplacementWarning, EtcdStatus: o.EtcdStatus,
+	}
+	s.storeRPCs = stores
 	s.nodeRPCs = &nodeservice.Service{
 		Store: store, Conditions: o.Conditions, Local: o.Local, Trail: o.Trail, ReloadTimeout: o.ReloadTimeout, Target: o.Target,
-	}
-	s.storeRPCs = &storeservice.Service{
-		Store: store, Logger: o.Logger, StoreName: o.StoreName, StoreAdmin: o.StoreAdmin, Migrator: o.Migrator,
-		ReplacementWarning: o.Local.ReplacementWarning,
+		RestartWarning: stores.RestartWarning,
 	}
 	s.operationRPCs = s.operations
 

@@ -323,6 +323,7 @@ func (a *agent) parts() ([]part, error) {
 		{"abstention", a.yieldOtherStore},
 		{"expiry", func(ctx context.Context) error { return a.watchExpiry(ctx, n.reporter) }},
 		{"etcd", func(ctx context.Context) error { return a.watchEtcd(ctx, n.reporter) }},
+		{"voters", a.watchVoters},
 		{"certificates", func(ctx context.Context) error { return api.KeepCertificates(ctx, a.hosts()) }},
 		{"results", api.RecordResults},
 		{"api", func(ctx context.Context) error { return api.Serve(ctx, a.o.API...) }},
@@ -423,6 +424,9 @@ func (a *agent) newServer(local server.Local, trail *audit.Trail) (*server.Serve
 	if a.storeAdmin != nil {
 		service.StoreAdmin = a.storeAdmin
 	}
+	if store := a.etcdStore(); store != nil && a.cfg.Store == config.StoreEtcd {
+		service.EtcdStatus = store.Status
+	}
 	if len(a.o.Stores) > 1 {
 		service.Migrator = &migrator{keys: a.keys, stores: a.o.Stores}
 	}
@@ -458,8 +462,8 @@ func (a *agent) storeConditions() []inventory.Condition {
 	}
 	return []inventory.Condition{{
 		Key: string(condition.StoreReadOnly), Type: condition.StoreReadOnly, Node: a.cfg.Node, Since: timing.Stamp(since),
-		Message: fmt.Sprintf("the store is read-only: changes are rejected, scaling is suspended, and reserved IPs and DNS records cannot "+
-			"fail over: %v", err),
+		Message: fmt.Sprintf("the store is read-only: changes are rejected, scaling is suspended, the nodes' reports are stale, "+
+			"and reserved IPs and DNS records cannot fail over: %v", err),
 		Fix: "see `doproxy help docs/troubleshooting.md#the-store-is-read-only`",
 	}}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/model/etcdhealth"
 	"github.com/doproxy/doproxy/internal/model/storeaccess"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
@@ -18,6 +19,8 @@ import (
 const (
 	// etcdCheckInterval is the time between two checks of the etcd endpoints and TLS files.
 	etcdCheckInterval = 10 * time.Second
+	// etcdStatusInterval is the time between two requests for the members' status.
+	etcdStatusInterval = 30 * time.Second
 	// etcdWarningDelay is how long a problem lasts before it is reported. A member's reboot and a renewal take less.
 	etcdWarningDelay = 5 * time.Minute
 )
@@ -28,14 +31,25 @@ func (a *agent) etcdStore() *etcd.Store {
 	return store
 }
 
-// watchEtcd reports the problems that remaining connections hide, and that would cost this node the store when those close.
+// watchEtcd reports the problems that would cost this node the store later. Every node keeps a history, in case it becomes the leader.
 func (a *agent) watchEtcd(ctx context.Context, reporter *node.Reporter) error {
 	store := a.etcdStore()
 	if store == nil || a.cfg.Store != config.StoreEtcd { // the other store of a migration connects only when it is used
 		return nil
 	}
+	var history etcdhealth.History
+	var observedAt time.Time
 	for {
+		if time.Since(observedAt) >= etcdStatusInterval {
+			observedAt = time.Now()
+			history.Observe(store.Status(ctx), a.o.Now())
+		}
+
 		conditions := etcdConditions(a.cfg.Node, store.UnreachableEndpoints(), store.TLSState(), a.o.Now())
+		conditions = append(conditions, history.NodeConditions(a.cfg.Node)...)
+		if a.mirror.State().Leader.Name == a.cfg.Node {
+			conditions = append(conditions, history.ClusterConditions()...)
+		}
 		if !reflect.DeepEqual(conditions, reporter.Conditions(node.SourceEtcd)) {
 			reporter.SetConditions(node.SourceEtcd, conditions...)
 		}

@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 	"time"
 
@@ -20,6 +21,7 @@ import (
 	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/testutil/freeport"
 	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/inventory/inventorytest"
 	"github.com/doproxy/doproxy/inventory/migrate"
 	"github.com/doproxy/doproxy/inventory/mirror"
 	"github.com/doproxy/doproxy/node"
@@ -102,4 +104,46 @@ func TestEtcdWarnings(t *testing.T) {
 		t.Fatal(err)
 	}
 	check("with the new key", etcdWarningDelay, unreachable)
+}
+
+// A cluster is founded on an etcd that another program then nearly fills.
+func TestNearlyFullEtcd(t *testing.T) {
+	t.Parallel()
+	cluster, keys := inventorytest.StartEtcd(t, 1, "--quota-backend-bytes=1200000"), inventory.KeysOf("test")
+	a := &agent{cfg: &config.Config{
+		Cluster: "test", Node: "lb-1", StateDir: t.TempDir(), Store: config.StoreEtcd, Etcd: &config.Etcd{Endpoints: cluster.Endpoints},
+	}}
+	a.o = Options{Config: a.cfg, Stores: map[string]migrate.Store{}, Now: time.Now}
+	must := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	must(nil, a.o.openStores())
+	t.Cleanup(func() { _ = a.o.Close() })
+	for _, want := range []bool{false, true} {
+		if got, err := HasCluster(t.Context(), a.cfg); got != want || err != nil {
+			t.Errorf("HasCluster: got %t, %v, want %t", got, err, want)
+		}
+		must(inventory.EnsureMeta(t.Context(), a.o.Store, keys))
+	}
+
+	must(a.o.Store.Commit(t.Context(), inventory.Txn{Ops: []inventory.Op{
+		{Key: keys.Leader(), Value: []byte("lb-1")}, {Key: "/other", Value: make([]byte, 1_000_000)},
+	}}))
+	a.mirror = mirror.New(a.o.Store, keys, slog.New(slog.DiscardHandler))
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() { _ = a.mirror.Run(t.Context()) })
+
+	reporter := node.NewReporter(node.ReporterOptions{Self: node.Identity{Name: "lb-1"}, Now: time.Now})
+	for limit := 100 * time.Millisecond; limit < time.Minute && len(reporter.Conditions(node.SourceEtcd)) == 0; limit *= 2 {
+		ctx, cancel := context.WithTimeout(t.Context(), limit)
+		_ = a.watchEtcd(ctx, reporter)
+		cancel()
+	}
+	if got := reporter.Conditions(node.SourceEtcd); len(got) != 1 || got[0].Type != "store.filling" {
+		t.Errorf("got %+v, want store.filling", got)
+	}
 }

@@ -1,10 +1,13 @@
 package agent
 
 import (
+	"context"
+	"errors"
 	"os"
 	"path/filepath"
 
 	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/etcd"
 	"github.com/doproxy/doproxy/inventory/raft"
 )
@@ -19,6 +22,31 @@ const formerDefaultStore = "if the cluster's inventory is in etcd, the default i
 func hasSaved(cfg *config.Config) bool {
 	_, err := os.Stat(savedPath(cfg))
 	return err == nil
+}
+
+// hasClusterTries is how often HasCluster asks etcd, which may be electing a leader. Each try waits for it.
+const hasClusterTries = 5
+
+// HasCluster reports whether a node's cluster already exists. It needs no agent, and changes nothing.
+func HasCluster(ctx context.Context, cfg *config.Config) (bool, error) {
+	if cfg.Store == config.StoreRaft {
+		return raft.HasMember(RaftDir(cfg))
+	}
+	if hasSaved(cfg) { // even if etcd has lost it
+		return true, nil
+	}
+
+	store, err := dialEtcd(cfg.Etcd)
+	if err != nil {
+		return false, err
+	}
+	defer store.Close()
+	for try := 1; ; try++ {
+		meta, err := inventory.Get(ctx, store, inventory.KeysOf(cfg.Cluster).Meta())
+		if try == hasClusterTries || !errors.Is(err, inventory.ErrUnavailable) {
+			return meta.Mod != 0, err
+		}
+	}
 }
 
 // openStores opens the stores that are configured: the one that holds the inventory, and

@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"sync"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/balancer"
@@ -37,19 +38,33 @@ func (c pickingConn) UpdateState(state balancer.State) {
 	c.ClientConn.UpdateState(state)
 }
 
+// noLeaderPenalty is how long a member without a leader is the last choice. It is short, because an election affects healthy members.
+const noLeaderPenalty = 10 * noLeaderPause
+
 type picker struct {
 	mu         sync.Mutex
 	inTurn     balancer.Picker
 	unanswered map[balancer.SubConn]int
 	timeouts   map[balancer.SubConn]int // the unanswered calls that reached their deadline
+	noLeaderAt map[balancer.SubConn]time.Time
 }
 
 func newPicker(inTurn balancer.Picker) *picker {
-	return &picker{inTurn: inTurn, unanswered: map[balancer.SubConn]int{}, timeouts: map[balancer.SubConn]int{}}
+	return &picker{
+		inTurn: inTurn, unanswered: map[balancer.SubConn]int{}, timeouts: map[balancer.SubConn]int{},
+		noLeaderAt: map[balancer.SubConn]time.Time{},
+	}
 }
 
-// isBetter compares timeouts first, because a member that is only busy has unanswered calls too.
+func (p *picker) lacksLeader(m balancer.SubConn) bool {
+	return time.Since(p.noLeaderAt[m]) < noLeaderPenalty
+}
+
+// isBetter compares timeouts before calls, because a member that is only busy has unanswered calls too.
 func (p *picker) isBetter(a, b balancer.SubConn) bool {
+	if p.lacksLeader(a) != p.lacksLeader(b) {
+		return p.lacksLeader(b)
+	}
 	if p.timeouts[a] != p.timeouts[b] {
 		return p.timeouts[a] < p.timeouts[b]
 	}
@@ -83,6 +98,9 @@ func (p *picker) Pick(call balancer.PickInfo) (balancer.PickResult, error) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		switch {
+		case hasNoLeader(done.Err):
+			p.noLeaderAt[member] = time.Now()
+			p.unanswered[member] = 1 // idle members stay ahead of it after the penalty
 		case isWatch:
 			p.unanswered[member]++
 		case done.BytesReceived:

@@ -23,6 +23,8 @@ import (
 // use a token until etcd refuses it.
 type credentials struct {
 	username, password string
+	// conn reaches every member. A call to a single member gets its token there too, so that a dead one does not hold up the other calls.
+	conn *grpc.ClientConn
 
 	token          atomic.Pointer[string]
 	refused        atomic.Pointer[refusal]
@@ -59,7 +61,7 @@ func (c *credentials) interceptUnary(ctx context.Context, method string, req, re
 		return invoke(ctx, method, req, reply, cc, opts...)
 	}
 	for isRetry := false; ; isRetry = true {
-		token, err := c.currentToken(ctx, cc)
+		token, err := c.currentToken(ctx)
 		if err != nil {
 			return err
 		}
@@ -74,7 +76,7 @@ func (c *credentials) interceptUnary(ctx context.Context, method string, req, re
 // interceptStream is a grpc.StreamClientInterceptor.
 func (c *credentials) interceptStream(ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string,
 	open grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
-	token, err := c.currentToken(ctx, cc)
+	token, err := c.currentToken(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -129,7 +131,7 @@ func withToken(ctx context.Context, token *string) context.Context {
 func (c *credentials) forget(token *string) { c.token.CompareAndSwap(token, nil) }
 
 // currentToken returns the token. If there is none, one call at a time gets one from etcd.
-func (c *credentials) currentToken(ctx context.Context, cc *grpc.ClientConn) (*string, error) {
+func (c *credentials) currentToken(ctx context.Context) (*string, error) {
 	if token := c.token.Load(); token != nil {
 		return token, nil
 	}
@@ -146,7 +148,7 @@ func (c *credentials) currentToken(ctx context.Context, cc *grpc.ClientConn) (*s
 		return nil, r.err
 	}
 	answer, err := hedge(ctx, &c.budget, func(ctx context.Context) (*etcdserverpb.AuthenticateResponse, error) {
-		return etcdserverpb.NewAuthClient(cc).Authenticate(ctx,
+		return etcdserverpb.NewAuthClient(c.conn).Authenticate(ctx,
 			&etcdserverpb.AuthenticateRequest{Name: c.username, Password: c.password}, grpc.WaitForReady(true))
 	})
 	switch {

@@ -44,7 +44,20 @@ func Dial(cfg Config) (*Store, error) {
 	}
 	s := New(client, cfg.Timeout)
 	s.connections = connections
-	s.close = func() error { cancel(); return client.Close() }
+	s.close = func() error {
+		cancel()
+		for _, e := range s.endpoints {
+			_ = e.conn.Close()
+		}
+		return client.Close()
+	}
+	for _, url := range cfg.Endpoints {
+		conn, err := client.Dial(url)
+		if err != nil {
+			return nil, errors.Join(err, s.Close())
+		}
+		s.endpoints = append(s.endpoints, endpoint{url: url, conn: conn})
+	}
 	return s, nil
 }
 
@@ -62,11 +75,11 @@ func newClient(ctx context.Context, cfg Config, connections *connections) (*clie
 		grpc.WithTransportCredentials(connections), // replaces the client's own, which come earlier (clientv3, dial)
 		grpc.WithDisableServiceConfig(),            // that of the client's resolver, which names round robin
 		grpc.WithDefaultServiceConfig(`{"loadBalancingPolicy": "` + balancerName + `"}`)}
+	c := newCredentials(cfg.Username, cfg.Password)
 	if cfg.Username != "" {
-		c := newCredentials(cfg.Username, cfg.Password)
 		options = append(options, grpc.WithChainUnaryInterceptor(c.interceptUnary), grpc.WithChainStreamInterceptor(c.interceptStream))
 	}
-	return clientv3.New(clientv3.Config{
+	client, err := clientv3.New(clientv3.Config{
 		Context:     ctx,
 		Endpoints:   cfg.Endpoints,
 		DialTimeout: cfg.Timeout,
@@ -78,4 +91,9 @@ func newClient(ctx context.Context, cfg Config, connections *connections) (*clie
 		Logger:               zap.NewNop(), // errors are returned, and logged by the caller
 		DialOptions:          options,
 	})
+	if err != nil {
+		return nil, err
+	}
+	c.conn = client.ActiveConnection()
+	return client, nil
 }

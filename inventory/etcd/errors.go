@@ -57,6 +57,8 @@ func isError(err, target error) bool {
 	return errors.Is(rpctypes.Error(err), target) || strings.HasSuffix(rpctypes.ErrorDesc(err), rpctypes.ErrorDesc(target))
 }
 
+func hasNoLeader(err error) bool { return err != nil && isError(err, rpctypes.ErrNoLeader) }
+
 // isUnavailable says that the outcome is unknown, or may be another when the call is
 // repeated: no leader, a timeout, a lost connection.
 func isUnavailable(err error) bool {

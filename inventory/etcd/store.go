@@ -16,6 +16,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 
+	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -34,6 +35,7 @@ type Store struct {
 	renewalBudget hedgeBudget
 
 	connections *connections // nil if the client is the caller's
+	endpoints   []endpoint
 }
 
 var (
@@ -58,14 +60,23 @@ func (s *Store) Close() error {
 	return nil
 }
 
-// call runs one bounded call and translates its error.
+// noLeaderPause is the wait before a call is repeated that a member has rejected for lack of a leader.
+const noLeaderPause = 25 * time.Millisecond
+
+// call runs one bounded call and translates its error. A member without a leader would hold the call until its timeout, so it is told
+// to reject it. It does that before it proposes anything, which makes even a transaction safe to repeat.
 func (s *Store) call(ctx context.Context, op string, do func(context.Context, *clientv3.Client) error) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	callCtx, cancel := context.WithTimeout(ctx, s.timeout)
+	callCtx, cancel := context.WithTimeout(clientv3.WithRequireLeader(ctx), s.timeout)
 	defer cancel()
-	return s.addConnectionError(translate(ctx, op, do(callCtx, s.client)))
+
+	err := do(callCtx, s.client)
+	for hasNoLeader(err) && timing.Sleep(callCtx, noLeaderPause) == nil {
+		err = do(callCtx, s.client)
+	}
+	return s.addConnectionError(translate(ctx, op, err))
 }
 
 // List implements inventory.Store. It reads everything in one answer: neither etcd nor its
@@ -91,7 +102,7 @@ func (s *Store) List(ctx context.Context, prefix string) (inventory.Listing, err
 }
 
 // Commit implements inventory.Store. The client sends a transaction again only
-// if it never left this machine.
+// if it never left this machine, or a member without a leader rejected it.
 func (s *Store) Commit(ctx context.Context, txn inventory.Txn) (inventory.Revision, error) {
 	if len(txn.Ops) > inventory.MaxOps || len(txn.Guards) > inventory.MaxOps {
 		return 0, fmt.Errorf("a transaction of %d operations and %d guards: at most %d of each", len(txn.Ops), len(txn.Guards), inventory.MaxOps)
@@ -153,7 +164,7 @@ func (s *Store) Renew(ctx context.Context, id inventory.LeaseID) error {
 // keepAlive renews a lease by the protocol itself: the client's KeepAliveOnce retries
 // without a pause for as long as no member can be reached.
 func keepAlive(ctx context.Context, c *clientv3.Client, id inventory.LeaseID) error {
-	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx)) // ends the stream
+	ctx, cancel := context.WithCancel(ctx) // ends the stream
 	defer cancel()
 	stream, err := etcdserverpb.NewLeaseClient(c.ActiveConnection()).LeaseKeepAlive(ctx, grpc.WaitForReady(true))
 	if err != nil {

@@ -43,6 +43,9 @@ func (c *cluster) etcdFull() {
 	for i := range c.Nodes {
 		c.shows(i, "etcd is full", standing)
 	}
+	for _, command := range []string{"store status", "cluster member list"} {
+		c.awaitOutput(command, "etcd member: etcd-1", "role: leader", "quota: 2.0 GiB", "NOSPACE")
+	}
 	if r := c.run(0, "create", "--no-wait"); r.code != 4 || !strings.Contains(r.stderr, words) {
 		c.t.Errorf("a create while etcd is full: %+v", r)
 	}

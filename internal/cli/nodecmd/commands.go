@@ -81,8 +81,9 @@ func nodeDrainCommand(c *session.CLI) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "drain NODE", Short: "Take a node out of service for maintenance without downtime",
 		Long: `Take a node out of service: move its reserved IPs, remove its DNS records and let its
-sessions finish. The command waits until the node is safe to restart. Ctrl-C stops
-waiting but does not cancel the drain; use node undrain for that.`,
+sessions finish. The command waits for that, and warns if restarting the node would end
+the store's quorum. Ctrl-C stops waiting but does not cancel the drain; use node undrain
+for that.`,
 		Example: "  doproxy node drain lb-2 --reason \"kernel update\"",
 	}
 	cmd.Flags().StringVar(&req.Reason, "reason", "", "reason to show in the status")
@@ -107,6 +108,7 @@ func drain(s *session.Session, req *doproxyv1.DrainNodeRequest) error {
 	if err != nil {
 		return err
 	}
+	warning := m.GetRestartWarning()
 	text := "Requested: drain " + id + ".\n"
 	if req.GetValidateOnly() {
 		text = render.DrainForecast(s.Style, id, output.Sanitized(m))
@@ -118,6 +120,13 @@ func drain(s *session.Session, req *doproxyv1.DrainNodeRequest) error {
 			return err
 		}
 		m, text = last.GetDrain(), id+" is drained and safe to restart.\n"
+		if warning != "" && m != nil {
+			m.RestartWarning = warning
+			text = id + " is drained.\n"
+		}
+	}
+	if warning != "" && !req.GetValidateOnly() {
+		s.Warnf("%s", output.Sanitize(warning))
 	}
 	return s.Show(map[string]any{"dry_run": req.GetValidateOnly(), "drain": output.ProtoJSON(m)}, text)
 }

@@ -38,6 +38,9 @@ func DrainForecast(st output.Style, node string, m *doproxyv1.DrainNodeResponse)
 	if why := view.FirstCondition(m.GetConditions()); why != "" {
 		line("Blocked: %s", why)
 	}
+	if warning := m.GetRestartWarning(); warning != "" {
+		line("Warning: %s", warning)
+	}
 	return b.String()
 }
 

@@ -75,6 +75,7 @@ func StorePlain(now time.Time, res *doproxyv1.Store) string {
 	res = output.Sanitized(res)
 	var b strings.Builder
 	fmt.Fprintf(&b, "store: %s (asked: %s)\n", output.OrDash(res.GetType()), output.OrDash(output.NodeID(res.GetNode())))
+	b.WriteString(EtcdText(output.Style{}, res.GetEtcd(), false))
 	if m := res.GetMembership(); m != nil {
 		voters, healthy := view.Voters(m)
 		fmt.Fprintf(&b, "raft: %s (in use: %s, members: %d, voters: %d, healthy voters: %d, tolerates: %d)\n", output.OrDash(m.GetCluster()),
@@ -90,7 +91,7 @@ func StoreTable(st output.Style, now time.Time, res *doproxyv1.Store) string {
 	if m := res.GetMembership(); m != nil {
 		head = append(head, "integrated store "+output.OrDash(m.GetCluster()))
 	}
-	return st.Clip(strings.Join(head, st.Dim("  "+st.Dot()+"  "))) + "\n" + storeNotes(st, now, res)
+	return st.Clip(strings.Join(head, st.Dim("  "+st.Dot()+"  "))) + "\n" + EtcdText(st, res.GetEtcd(), true) + storeNotes(st, now, res)
 }
 
 // storeNotes describes the integrated store's problems and failure tolerance.

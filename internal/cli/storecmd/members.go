@@ -145,9 +145,13 @@ func join(s *session.Session, token string, abandon bool) error {
 }
 
 func runClusterMembers(s *session.Session, _ []string) error {
-	m, err := getMembers(s)
+	store, err := getMembers(s)
 	if err != nil {
 		return err
+	}
+	m := store.GetMembership()
+	if m == nil {
+		return s.Show(store.GetEtcd(), render.EtcdText(s.Style, store.GetEtcd(), s.Format == "table"))
 	}
 	if s.Format == "json" {
 		return s.Show(m, "")
@@ -157,8 +161,8 @@ func runClusterMembers(s *session.Session, _ []string) error {
 	return err
 }
 
-// getMembers tries each server until one returns the membership.
-func getMembers(s *session.Session) (*doproxyv1.Membership, error) {
+// getMembers tries each server until one returns the members of the integrated store or of etcd.
+func getMembers(s *session.Session) (*doproxyv1.Store, error) {
 	var res *doproxyv1.Store
 	err := s.Try(s.Ctx, client.Reading, func(ctx context.Context, _ func()) (err error) {
 		res, err = s.GetStore(ctx, &doproxyv1.GetStoreRequest{})
@@ -170,13 +174,13 @@ func getMembers(s *session.Session) (*doproxyv1.Membership, error) {
 	if err != nil {
 		return nil, err
 	}
-	if res.GetMembership() == nil {
+	if res.GetMembership() == nil && res.GetEtcd() == nil { // an older agent
 		why := fmt.Errorf("%s uses %s, whose members doproxy does not manage", output.NodeID(output.Sanitize(res.GetNode())),
 			output.Sanitize(res.GetType()))
 		return nil, clierr.New(clierr.ExitRefused, why, "to use the integrated store, set raft.address in the node's doproxy.yml, restart its "+
 			"agent, then run `doproxy cluster init` or `doproxy cluster join`")
 	}
-	return res.GetMembership(), nil
+	return res, nil
 }
 
 func clusterRemoveCommand(c *session.CLI) *cobra.Command {
@@ -231,7 +235,7 @@ func runClusterStepDown(s *session.Session, _ []string) error {
 func completeMember(c *session.CLI) command.Completer {
 	return command.Complete(c, 1, func(s *session.Session, _ []string) []string {
 		m, _ := getMembers(s)
-		return output.Names(m.GetMembers(), func(one *doproxyv1.Member) string {
+		return output.Names(m.GetMembership().GetMembers(), func(one *doproxyv1.Member) string {
 			return output.NodeID(one.GetNode()) + "\t" + view.MemberState(s.Options.Now(), one)
 		})
 	})

@@ -26,7 +26,7 @@ func storeCommand(c *session.CLI) *cobra.Command {
 	}
 	cmd.AddCommand(storeMigrateCommand(c), storeGetCommand(c), storeDeleteCommand(c))
 	command.Add(c, cmd, []command.Spec{{
-		Use: "status", Short: "Show which store a node uses, and the state of the integrated store",
+		Use: "status", Short: "Show which store a node uses, and the state of its members",
 		Example: "  doproxy store status\n  doproxy store status -o json | jq -r .store",
 		Run:     runStoreStatus, Default: true,
 	}, {

@@ -146,7 +146,7 @@ func (w *Watchdog) resolveForAbsent(ctx context.Context, st *inventory.State) {
 
 // resolutionFor returns the event that ends the outage which a node may have reported. Alertmanager matches it by its type and node too.
 func (w *Watchdog) resolutionFor(st *inventory.State, node string, a *absence) inventory.Event {
-	i := w.newOutage(st, inventory.Condition{Type: inventory.EventStoreUnreachable, Node: node}, a.since)
+	i := w.newOutage(st, storeKey, inventory.Condition{Type: inventory.EventStoreUnreachable, Node: node}, a.since)
 	e := resolvedEvent(i, ulid.Make().String(), time.Now())
 	e.Message = "resolved: the store works. If " + node + " reported an outage of the store, it was the one that was cut off"
 	return e

@@ -9,13 +9,15 @@ import (
 	"github.com/doproxy/doproxy/inventory/secret"
 )
 
-// deliver sends the notice to the webhooks that lack it. problem is the current one, and is not nil if the notice is open.
-func (w *Watchdog) deliver(ctx context.Context, problem *inventory.Condition) {
-	n := w.current()
+// deliver sends a notice to the webhooks that lack it. problem is the current one, and is not nil if the notice is open.
+func (w *Watchdog) deliver(ctx context.Context, n notice, problem *inventory.Condition, save func(notice)) {
 	// Each attempt checks the site again, because advice that has waited for a pager or a network may have become harmful.
 	explain := sync.OnceValue(func() inventory.Condition {
 		r := newReach(w.o.State(), responsesOf(w.ask(ctx, peerRequest{WantsReport: true})))
 		r.site = probeAll(ctx, r.addresses(), w.o.Site.request)
+		if n.Incident.Condition.Key == storeKey && len(n.Delivered) == 0 {
+			w.addresses.observe(r, true, time.Now())
+		}
 		return r.explain(*problem)
 	})
 
@@ -28,7 +30,7 @@ func (w *Watchdog) deliver(ctx context.Context, problem *inventory.Condition) {
 		current.Message = secret.Hide(explain().Message)
 		current.Fix = withCommand(secret.Hide(explain().Fix))
 		return &current
-	}, func(h *inventory.Webhook, e *inventory.Event) { w.save(n.withReceipts(receipt(h.Name, e.Type))) })
+	}, func(h *inventory.Webhook, e *inventory.Event) { save(n.withReceipts(receipt(h.Name, e.Type))) })
 }
 
 // send sends each webhook its next event, if it has one and is not waiting for a retry. It sends concurrently, so that a broken webhook

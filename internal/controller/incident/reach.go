@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/doproxy/doproxy/internal/model/eligibility"
+	"github.com/doproxy/doproxy/internal/model/problem"
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/model/storeaccess"
 	"github.com/doproxy/doproxy/internal/remote/peer"
@@ -157,12 +158,8 @@ func (r reach) reassignFix(address netip.Addr, response siteResponse) string {
 			continue
 		}
 
-		command := "reserved-ip-action"
-		if address.Is6() {
-			command = "reserved-ipv6"
-		}
-		return fmt.Sprintf("if your site at %s fails for you too, move the address to %s with `doctl compute %s assign %[1]s %[4]d`",
-			address, name, command, m.Droplet)
+		return fmt.Sprintf("if your site at %s fails for you too, move the address to %s with %s",
+			address, name, problem.ReassignCommand(address, m.Droplet))
 	}
 	return ""
 }

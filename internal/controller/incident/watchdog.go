@@ -62,6 +62,7 @@ type Watchdog struct {
 	checkedAt, probedAt time.Time
 	retryAt             map[string]time.Time // by webhook
 	absences            map[string]*absence  // by node
+	addresses           addressStates
 
 	mu    sync.Mutex
 	saved savedOutage
@@ -72,6 +73,8 @@ type Watchdog struct {
 // savedOutage is the watchdog's file, so its JSON members are permanent.
 type savedOutage struct {
 	notice
+	// Address is the latest incident with addressKey.
+	Address notice `json:"address,omitzero"`
 	// LaunchName is a part of an alert's key that the inventory on disk lacks.
 	LaunchName string `json:"launch_name,omitempty"`
 }
@@ -87,6 +90,7 @@ type peerStatus struct {
 	HasStore bool   `json:"has_store,omitempty"`
 	MayOpen  bool   `json:"may_open,omitempty"`
 	Notice   notice `json:"notice"`
+	Address  notice `json:"address,omitzero"`
 	// Report is nil unless it was requested. Older versions never send it.
 	Report *inventory.Node `json:"report,omitempty"`
 }
@@ -96,13 +100,16 @@ func NewWatchdog(o WatchdogOptions) *Watchdog {
 	now := time.Now()
 	w := &Watchdog{
 		o: o, workedAt: now, failedAt: now, senderSeenAt: now, checkedAt: now,
-		retryAt: map[string]time.Time{}, absences: map[string]*absence{},
+		retryAt: map[string]time.Time{}, absences: map[string]*absence{}, addresses: addressStates{},
 	}
 	var saved savedOutage
 	if data, err := os.ReadFile(o.Path); err == nil && json.Unmarshal(data, &saved) == nil {
 		w.saved.LaunchName = saved.LaunchName
 		if saved.Incident != nil {
 			w.saved.notice = saved.notice
+		}
+		if saved.Address.Incident != nil {
+			w.saved.Address = saved.Address
 		}
 	}
 	w.ask = peer.Register(o.Peers, "store-outage", w.respond)
@@ -125,6 +132,7 @@ func (w *Watchdog) respond(_ context.Context, request peerRequest) (peerStatus, 
 		w.toldAt = time.Now()
 	}
 	status.Notice = w.saved.notice
+	status.Address = w.saved.Address
 	return status, nil
 }
 
@@ -156,7 +164,7 @@ func (w *Watchdog) check(ctx context.Context, st *inventory.State) {
 		w.followAbsences(st, now)
 		// After a start or an outage, another node may have a notice that has to outlive it.
 		mayLackNotice := len(w.absences) > 0 || now.Sub(w.failedAt) < resolveDelay
-		needsPeers := w.current().isPending(st.Settings.Webhooks(), now) || mayLackNotice && isProbing
+		needsPeers := w.isPending(st.Settings.Webhooks(), now) || mayLackNotice && isProbing
 		if !needsPeers {
 			return
 		}
@@ -171,13 +179,18 @@ func (w *Watchdog) check(ctx context.Context, st *inventory.State) {
 	w.save(n)
 	// A notification that was held up is false if the store has come back since, or has failed again.
 	if n.Sender == w.o.Node && n.isOpen() == isOutage {
-		w.deliver(ctx, problem)
+		w.deliver(ctx, w.current(), problem, w.save)
 	}
+	w.followAddresses(ctx, problem, responsesOf(results), isOutage, isProbing)
 
 	if isProbing {
 		w.probedAt = now
 		w.probe(ctx, st, results, isOutage)
 	}
+}
+
+func (w *Watchdog) isPending(webhooks []inventory.Webhook, now time.Time) bool {
+	return w.current().isPending(webhooks, now) || w.currentAddress().isPending(webhooks, now)
 }
 
 // probe follows the nodes that this one does not reach, from whichever side of a partition it is on.
@@ -270,7 +283,7 @@ func (w *Watchdog) advance(problem *inventory.Condition, isOutage bool, nodes []
 	case isDue && (!n.isOpen() || haveOthersStopped):
 		w.othersSeenAt = time.Time{}
 		st := w.o.State()
-		i := w.newOutage(st, newReach(st, nodes).explain(*problem), w.workedAt)
+		i := w.newOutage(st, storeKey, newReach(st, nodes).explain(*problem), w.workedAt)
 		return notice{Incident: i, Sender: w.o.Node, Events: []inventory.Event{startedEvent(i, idAfter(n.id(), now), now)}}
 	case n.isOpen() && n.Sender == w.o.Node && now.Sub(w.failedAt) >= resolveDelay:
 		n.Events = []inventory.Event{n.Events[0], resolvedEvent(n.Incident, idAfter(n.id(), now), now)}
@@ -289,8 +302,8 @@ func outageDelay(st *inventory.State) time.Duration {
 }
 
 // newOutage returns the incident of a store's problem. All nodes give it the same key in a pager.
-func (w *Watchdog) newOutage(st *inventory.State, c inventory.Condition, since time.Time) *inventory.Incident {
-	i := newIncident(st, storeKey, c, since)
+func (w *Watchdog) newOutage(st *inventory.State, key string, c inventory.Condition, since time.Time) *inventory.Incident {
+	i := newIncident(st, key, c, since)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if st.Machines == nil && w.saved.LaunchName != "" {
@@ -315,7 +328,7 @@ func (w *Watchdog) current() notice {
 func (w *Watchdog) save(n notice) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.write(savedOutage{w.saved.merge(n), w.saved.LaunchName})
+	w.write(savedOutage{w.saved.merge(n), w.saved.Address, w.saved.LaunchName})
 }
 
 func (w *Watchdog) saveLaunchName(st *inventory.State) {
@@ -326,7 +339,7 @@ func (w *Watchdog) saveLaunchName(st *inventory.State) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if name != w.saved.LaunchName {
-		w.write(savedOutage{w.saved.notice, name})
+		w.write(savedOutage{w.saved.notice, w.saved.Address, name})
 	}
 }
 

@@ -9,6 +9,11 @@ const (
 	ClockSet                 inventory.EventType = "clock.set"
 	ConfigDiffers            inventory.EventType = "config.differs"
 	StoreEndpointUnreachable inventory.EventType = "store.endpoint_unreachable"
+	StoreFailoverBlocked     inventory.EventType = "store.failover_blocked"
+	StoreFilling             inventory.EventType = "store.filling"
+	StoreMemberNoLeader      inventory.EventType = "store.member_no_leader"
+	StoreMemberUnlisted      inventory.EventType = "store.member_unlisted"
+	StoreVoterDown           inventory.EventType = "store.voter_down"
 	StoreReadOnly            inventory.EventType = "store.read_only"
 	StoreTLSFilesInvalid     inventory.EventType = "store.tls_files_invalid"
 	RecordUnreadable         inventory.EventType = "record.unreadable"
@@ -76,6 +81,40 @@ var clusterTypes = []Entry{
 		Type: StoreEndpointUnreachable, Kind: Condition, Severity: Warning,
 		Meaning: "A node has had no connection to one of its etcd.endpoints for five minutes.",
 		Fix:     "Start the member. If it was replaced, update etcd.endpoints and restart the agent.",
+		Traits:  FailsVerify,
+		Guide:   Guide{Links: []Link{ToNodes}},
+	},
+	{
+		Type: StoreFailoverBlocked, Kind: Condition, Severity: Critical,
+		Meaning: "A reserved IP has stopped responding during an outage of the store. It appears only in notifications.",
+		Fix:     "Repair the store, or move the address with the doctl command in the notification.",
+		Guide:   Guide{Links: []Link{ToNodes}},
+	},
+	{
+		Type: StoreFilling, Kind: Condition, Severity: Warning,
+		Meaning: "etcd's database has reached 80% of its quota, or will be full within a week.",
+		Fix:     "See doproxy help docs/etcd.md#compaction.",
+		Traits:  FailsVerify,
+		Guide:   Guide{Links: []Link{ToNodes}},
+	},
+	{
+		Type: StoreMemberNoLeader, Kind: Condition, Severity: Warning,
+		Meaning: "An etcd member responds, but has had no leader for a minute.",
+		Fix:     "Let the members reach each other's peer port.",
+		Traits:  FailsVerify,
+		Guide:   Guide{Links: []Link{ToNodes}},
+	},
+	{
+		Type: StoreMemberUnlisted, Kind: Condition, Severity: Warning,
+		Meaning: "An etcd member has been missing from a node's etcd.endpoints for five minutes.",
+		Fix:     "Add it, and restart the agent.",
+		Traits:  FailsVerify,
+		Guide:   Guide{Links: []Link{ToNodes}},
+	},
+	{
+		Type: StoreVoterDown, Kind: Condition, Severity: Warning,
+		Meaning: "A deleted node is still a voter of the integrated store.",
+		Fix:     "Run doproxy cluster member delete NODE.",
 		Traits:  FailsVerify,
 		Guide:   Guide{Links: []Link{ToNodes}},
 	},

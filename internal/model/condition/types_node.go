@@ -120,7 +120,7 @@ var nodeTypes = []Entry{
 	{
 		Type: NodeSilent, Kind: Condition, Severity: Critical,
 		Meaning:   "A node is unresponsive. Its HAProxy may still be serving.",
-		Fix:       "Start its agent, or run doproxy node delete NODE if it is permanently gone.",
+		Fix:       "Start its agent. If it is permanently gone, run doproxy cluster member delete NODE, or with etcd doproxy node delete NODE.",
 		Family:    Machine,
 		SymptomOf: []inventory.EventType{inventory.EventNodeRestarting, inventory.EventNodeDrained},
 		Paging:    Paging{Outage: NodeOutage, NeedsAction: true},

@@ -3,10 +3,12 @@ package view
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -22,6 +24,8 @@ func StatusLines(now time.Time, s *pb.GetStatusResponse) string {
 	if s.GetStoreError() != "" {
 		fmt.Fprintf(&b, "store: out of reach since %s: %s\n", Stamp(s.GetStoreErrorTime()), s.GetStoreError())
 		b.WriteString("warning: the leader, nodes and pools below are the last known state: " + storeFix(s) + "\n")
+	} else if IsStale(s) {
+		b.WriteString("warning: the leader, nodes and pools below are the last known state: the store is read-only\n")
 	}
 	b.WriteString("leader: " + ID(cmp.Or(s.GetLeader(), "none")) + "\n")
 	b.WriteString(backupLine(now, s.GetBackup()))
@@ -40,6 +44,11 @@ func StatusLines(now time.Time, s *pb.GetStatusResponse) string {
 		Each(s.GetPools(), func(p *pb.Pool) string { return poolStatusLine(now, p, s.GetConditions()) }) +
 		SiteLines(s) + Each(s.GetNodes(), regionLines) + healthLines(s.GetHealth()) +
 		Each(s.GetEvents(), func(e *pb.Event) string { return "event: " + EventLine(e) + "\n" })
+}
+
+// IsStale reports whether a status has outdated reports, because the store cannot be read or the nodes cannot write to it.
+func IsStale(s *pb.GetStatusResponse) bool {
+	return s.GetStoreError() != "" || slices.ContainsFunc(s.GetConditions(), HasType(condition.StoreReadOnly))
 }
 
 func regionLines(n *pb.Node) string {

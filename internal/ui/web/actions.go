@@ -74,8 +74,8 @@ var actions = map[string]action{
 	},
 	"drain": {
 		label: "Drain %s",
-		About: "Its reserved IPs and DNS records move to the other load balancers, and open sessions finish. It is then safe to restart, " +
-			"and stays out of service until you undrain it.",
+		About: "Its reserved IPs and DNS records move to the other load balancers, and open sessions finish. " +
+			"It stays out of service until you undrain it.",
 		method:  pb.NodeService_DrainNode_FullMethodName,
 		request: func(s subject) proto.Message { return &pb.DrainNodeRequest{Name: s.name, NoWait: true} },
 	},

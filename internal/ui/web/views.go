@@ -206,7 +206,7 @@ func judge(c cluster) verdict {
 	if len(failing) > 0 {
 		v.Long = "Clients of " + view.Few(failing) + " get errors. " + v.Long
 	}
-	if c.Status.GetStoreError() != "" {
+	if view.IsStale(c.Status) {
 		v.Long = "Pools and droplets show their last known state."
 	}
 	return v
@@ -365,6 +365,8 @@ type balancersView struct {
 	cluster
 	Cards                                      []*card
 	Nodes, Versions, Addresses, Records, Sites view.Table
+	Etcd                                       view.Table
+	EtcdNotes                                  []view.Cell
 }
 
 func (p *Page) balancers(r *http.Request, conn grpc.ClientConnInterface) (any, error) {
@@ -388,7 +390,22 @@ func (p *Page) balancers(r *http.Request, conn grpc.ClientConnInterface) (any, e
 	isOfPool := func(f view.Finding) bool { return isPool(f.About) }
 	v.Cards, v.Work = p.cards(r.Context(), conn, v.cluster, slices.DeleteFunc(c.Findings, isOfPool))
 	v.Head.Title = "Load balancers"
+	v.addEtcd(r, conn)
 	return v, nil
+}
+
+// addEtcd adds etcd's members. The page works without them, as for a caller who is limited to some pools.
+func (v *balancersView) addEtcd(r *http.Request, conn grpc.ClientConnInterface) {
+	if v.Status.GetStore() != "etcd" || len(v.Me.GetPools()) > 0 {
+		return
+	}
+	store, err := pb.NewStoreServiceClient(conn).GetStore(r.Context(), &pb.GetStoreRequest{})
+	if err != nil {
+		return
+	}
+	v.Etcd = view.NewTable(store.GetEtcd().GetMembers(),
+		func(m *pb.EtcdMember) string { return m.GetId() + m.GetEndpoint() }, view.EtcdColumns)
+	v.EtcdNotes = view.EtcdNotes(store.GetEtcd())
 }
 
 // nodeActions is a column with what the caller may do with a load balancer; none if that is nothing.

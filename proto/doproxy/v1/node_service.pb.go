@@ -287,9 +287,12 @@ type DrainNodeResponse struct {
 	// Conditions that the drain is waiting on.
 	Conditions []*Condition `protobuf:"bytes,7,rep,name=conditions,proto3" json:"conditions,omitempty"`
 	// The operation to watch with WatchOperation. Empty for a dry run.
-	Operation     string `protobuf:"bytes,8,opt,name=operation,proto3" json:"operation,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Operation string `protobuf:"bytes,8,opt,name=operation,proto3" json:"operation,omitempty"`
+	// Why restarting the node would end the store's quorum, as of the request. Usually empty. Only
+	// DrainNode sets it.
+	RestartWarning string `protobuf:"bytes,9,opt,name=restart_warning,json=restartWarning,proto3" json:"restart_warning,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *DrainNodeResponse) Reset() {
@@ -374,6 +377,13 @@ func (x *DrainNodeResponse) GetConditions() []*Condition {
 func (x *DrainNodeResponse) GetOperation() string {
 	if x != nil {
 		return x.Operation
+	}
+	return ""
+}
+
+func (x *DrainNodeResponse) GetRestartWarning() string {
+	if x != nil {
+		return x.RestartWarning
 	}
 	return ""
 }
@@ -1516,7 +1526,7 @@ const file_doproxy_v1_node_service_proto_rawDesc = "" +
 	"\rvalidate_only\x18\x03 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12\x1c\n" +
 	"\ano_wait\x18\x04 \x01(\bB\x03\xe0A\x01R\x06noWait\x12\x19\n" +
 	"\x05leave\x18\x05 \x01(\bB\x03\xe0A\x01R\x05leave\x12\x19\n" +
-	"\x05force\x18\x06 \x01(\bB\x03\xe0A\x01R\x05force\"\xf5\x02\n" +
+	"\x05force\x18\x06 \x01(\bB\x03\xe0A\x01R\x05force\"\x9e\x03\n" +
 	"\x11DrainNodeResponse\x12$\n" +
 	"\x04node\x18\x01 \x01(\v2\x10.doproxy.v1.NodeR\x04node\x129\n" +
 	"\freserved_ips\x18\x02 \x03(\v2\x16.doproxy.v1.ReservedIpR\vreservedIps\x126\n" +
@@ -1528,7 +1538,8 @@ const file_doproxy_v1_node_service_proto_rawDesc = "" +
 	"\n" +
 	"conditions\x18\a \x03(\v2\x15.doproxy.v1.ConditionR\n" +
 	"conditions\x12\x1c\n" +
-	"\toperation\x18\b \x01(\tR\toperation\"h\n" +
+	"\toperation\x18\b \x01(\tR\toperation\x12'\n" +
+	"\x0frestart_warning\x18\t \x01(\tR\x0erestartWarning\"h\n" +
 	"\x12UndrainNodeRequest\x12(\n" +
 	"\x04name\x18\x01 \x01(\tB\x14\xe0A\x02\xfaA\x0e\n" +
 	"\fdoproxy/NodeR\x04name\x12(\n" +

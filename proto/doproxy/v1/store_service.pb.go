@@ -92,8 +92,10 @@ type Store struct {
 	// The settings in use that a version with the request's known_features would ignore, such as
 	// "backend.access of pool web".
 	UnknownFeatures []string `protobuf:"bytes,7,rep,name=unknown_features,json=unknownFeatures,proto3" json:"unknown_features,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The state of etcd. Unset unless the node uses etcd.
+	Etcd          *EtcdStatus `protobuf:"bytes,8,opt,name=etcd,proto3" json:"etcd,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Store) Reset() {
@@ -175,6 +177,223 @@ func (x *Store) GetUnknownFeatures() []string {
 	return nil
 }
 
+func (x *Store) GetEtcd() *EtcdStatus {
+	if x != nil {
+		return x.Etcd
+	}
+	return nil
+}
+
+// An etcd cluster, as one node finds it by asking each of its etcd.endpoints.
+type EtcdStatus struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The members, sorted by name, and the endpoints that lead to no known member.
+	Members []*EtcdMember `protobuf:"bytes,1,rep,name=members,proto3" json:"members,omitempty"`
+	// Whether a member that responded has a leader.
+	Quorum bool `protobuf:"varint,2,opt,name=quorum,proto3" json:"quorum,omitempty"`
+	// Number of additional voters that can fail without losing quorum. Only voters that are known to
+	// be healthy count.
+	FailureTolerance int32 `protobuf:"varint,3,opt,name=failure_tolerance,json=failureTolerance,proto3" json:"failure_tolerance,omitempty"`
+	// The active alarms: "NOSPACE" or "CORRUPT". Empty if the etcd user may not read the status.
+	Alarms        []string `protobuf:"bytes,4,rep,name=alarms,proto3" json:"alarms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EtcdStatus) Reset() {
+	*x = EtcdStatus{}
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EtcdStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EtcdStatus) ProtoMessage() {}
+
+func (x *EtcdStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EtcdStatus.ProtoReflect.Descriptor instead.
+func (*EtcdStatus) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *EtcdStatus) GetMembers() []*EtcdMember {
+	if x != nil {
+		return x.Members
+	}
+	return nil
+}
+
+func (x *EtcdStatus) GetQuorum() bool {
+	if x != nil {
+		return x.Quorum
+	}
+	return false
+}
+
+func (x *EtcdStatus) GetFailureTolerance() int32 {
+	if x != nil {
+		return x.FailureTolerance
+	}
+	return 0
+}
+
+func (x *EtcdStatus) GetAlarms() []string {
+	if x != nil {
+		return x.Alarms
+	}
+	return nil
+}
+
+// One member of etcd. Values that etcd does not reveal are empty or zero.
+type EtcdMember struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The member ID in hex, as etcdctl takes it.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The member's name in etcd.
+	DisplayName string `protobuf:"bytes,2,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
+	// Its URL in etcd.endpoints or, without one, its first client URL.
+	Endpoint string `protobuf:"bytes,3,opt,name=endpoint,proto3" json:"endpoint,omitempty"`
+	// The etcd version.
+	Version string `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
+	// Whether the member is etcd's leader.
+	Leader bool `protobuf:"varint,5,opt,name=leader,proto3" json:"leader,omitempty"`
+	// Whether the member votes.
+	Voter bool `protobuf:"varint,6,opt,name=voter,proto3" json:"voter,omitempty"`
+	// "healthy", "no_leader", "unreachable", "unlisted" (not in etcd.endpoints) or "unknown".
+	Health string `protobuf:"bytes,7,opt,name=health,proto3" json:"health,omitempty"`
+	// Why the request to its endpoint failed.
+	Error string `protobuf:"bytes,8,opt,name=error,proto3" json:"error,omitempty"`
+	// Size of the database file.
+	SizeBytes int64 `protobuf:"varint,9,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	// The part of the file that would remain after defragmentation.
+	SizeInUseBytes int64 `protobuf:"varint,10,opt,name=size_in_use_bytes,json=sizeInUseBytes,proto3" json:"size_in_use_bytes,omitempty"`
+	// The size at which etcd rejects writes. Negative if the quota is disabled.
+	QuotaBytes    int64 `protobuf:"varint,11,opt,name=quota_bytes,json=quotaBytes,proto3" json:"quota_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EtcdMember) Reset() {
+	*x = EtcdMember{}
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EtcdMember) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EtcdMember) ProtoMessage() {}
+
+func (x *EtcdMember) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EtcdMember.ProtoReflect.Descriptor instead.
+func (*EtcdMember) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *EtcdMember) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *EtcdMember) GetDisplayName() string {
+	if x != nil {
+		return x.DisplayName
+	}
+	return ""
+}
+
+func (x *EtcdMember) GetEndpoint() string {
+	if x != nil {
+		return x.Endpoint
+	}
+	return ""
+}
+
+func (x *EtcdMember) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *EtcdMember) GetLeader() bool {
+	if x != nil {
+		return x.Leader
+	}
+	return false
+}
+
+func (x *EtcdMember) GetVoter() bool {
+	if x != nil {
+		return x.Voter
+	}
+	return false
+}
+
+func (x *EtcdMember) GetHealth() string {
+	if x != nil {
+		return x.Health
+	}
+	return ""
+}
+
+func (x *EtcdMember) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *EtcdMember) GetSizeBytes() int64 {
+	if x != nil {
+		return x.SizeBytes
+	}
+	return 0
+}
+
+func (x *EtcdMember) GetSizeInUseBytes() int64 {
+	if x != nil {
+		return x.SizeInUseBytes
+	}
+	return 0
+}
+
+func (x *EtcdMember) GetQuotaBytes() int64 {
+	if x != nil {
+		return x.QuotaBytes
+	}
+	return 0
+}
+
 // The members and other authorized peers of the integrated store, as reported by its leader.
 type Membership struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -190,7 +409,7 @@ type Membership struct {
 
 func (x *Membership) Reset() {
 	*x = Membership{}
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[2]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -202,7 +421,7 @@ func (x *Membership) String() string {
 func (*Membership) ProtoMessage() {}
 
 func (x *Membership) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[2]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -215,7 +434,7 @@ func (x *Membership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Membership.ProtoReflect.Descriptor instead.
 func (*Membership) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{2}
+	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Membership) GetCluster() string {
@@ -275,7 +494,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[3]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -287,7 +506,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[3]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -300,7 +519,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{3}
+	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Member) GetNode() string {
@@ -397,7 +616,7 @@ type InitStoreRequest struct {
 
 func (x *InitStoreRequest) Reset() {
 	*x = InitStoreRequest{}
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[4]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -409,7 +628,7 @@ func (x *InitStoreRequest) String() string {
 func (*InitStoreRequest) ProtoMessage() {}
 
 func (x *InitStoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[4]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -422,7 +641,7 @@ func (x *InitStoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitStoreRequest.ProtoReflect.Descriptor instead.
 func (*InitStoreRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{4}
+	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *InitStoreRequest) GetForce() bool {
@@ -446,7 +665,7 @@ type InitStoreResponse struct {
 
 func (x *InitStoreResponse) Reset() {
 	*x = InitStoreResponse{}
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[5]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -458,7 +677,7 @@ func (x *InitStoreResponse) String() string {
 func (*InitStoreResponse) ProtoMessage() {}
 
 func (x *InitStoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[5]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -471,7 +690,7 @@ func (x *InitStoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitStoreResponse.ProtoReflect.Descriptor instead.
 func (*InitStoreResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{5}
+	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *InitStoreResponse) GetCluster() string {
@@ -508,7 +727,7 @@ type JoinStoreRequest struct {
 
 func (x *JoinStoreRequest) Reset() {
 	*x = JoinStoreRequest{}
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[6]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -520,7 +739,7 @@ func (x *JoinStoreRequest) String() string {
 func (*JoinStoreRequest) ProtoMessage() {}
 
 func (x *JoinStoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[6]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -533,7 +752,7 @@ func (x *JoinStoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinStoreRequest.ProtoReflect.Descriptor instead.
 func (*JoinStoreRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{6}
+	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *JoinStoreRequest) GetToken() string {
@@ -562,7 +781,7 @@ type JoinStoreResponse struct {
 
 func (x *JoinStoreResponse) Reset() {
 	*x = JoinStoreResponse{}
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[7]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -574,7 +793,7 @@ func (x *JoinStoreResponse) String() string {
 func (*JoinStoreResponse) ProtoMessage() {}
 
 func (x *JoinStoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[7]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -587,7 +806,7 @@ func (x *JoinStoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinStoreResponse.ProtoReflect.Descriptor instead.
 func (*JoinStoreResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{7}
+	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *JoinStoreResponse) GetNode() string {
@@ -614,7 +833,7 @@ type CreateJoinTokenRequest struct {
 
 func (x *CreateJoinTokenRequest) Reset() {
 	*x = CreateJoinTokenRequest{}
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[8]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -626,7 +845,7 @@ func (x *CreateJoinTokenRequest) String() string {
 func (*CreateJoinTokenRequest) ProtoMessage() {}
 
 func (x *CreateJoinTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[8]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -639,7 +858,7 @@ func (x *CreateJoinTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateJoinTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateJoinTokenRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{8}
+	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CreateJoinTokenRequest) GetTtl() *durationpb.Duration {
@@ -661,7 +880,7 @@ type CreateJoinTokenResponse struct {
 
 func (x *CreateJoinTokenResponse) Reset() {
 	*x = CreateJoinTokenResponse{}
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[9]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -673,7 +892,7 @@ func (x *CreateJoinTokenResponse) String() string {
 func (*CreateJoinTokenResponse) ProtoMessage() {}
 
 func (x *CreateJoinTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[9]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -686,7 +905,7 @@ func (x *CreateJoinTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateJoinTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateJoinTokenResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{9}
+	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CreateJoinTokenResponse) GetToken() string {
@@ -718,7 +937,7 @@ type JoinToken struct {
 
 func (x *JoinToken) Reset() {
 	*x = JoinToken{}
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[10]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -730,7 +949,7 @@ func (x *JoinToken) String() string {
 func (*JoinToken) ProtoMessage() {}
 
 func (x *JoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[10]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -743,7 +962,7 @@ func (x *JoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinToken.ProtoReflect.Descriptor instead.
 func (*JoinToken) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{10}
+	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *JoinToken) GetName() string {
@@ -775,7 +994,7 @@ type ListJoinTokensRequest struct {
 
 func (x *ListJoinTokensRequest) Reset() {
 	*x = ListJoinTokensRequest{}
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[11]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -787,7 +1006,7 @@ func (x *ListJoinTokensRequest) String() string {
 func (*ListJoinTokensRequest) ProtoMessage() {}
 
 func (x *ListJoinTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[11]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -800,7 +1019,7 @@ func (x *ListJoinTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListJoinTokensRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{11}
+	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{13}
 }
 
 type ListJoinTokensResponse struct {
@@ -813,7 +1032,7 @@ type ListJoinTokensResponse struct {
 
 func (x *ListJoinTokensResponse) Reset() {
 	*x = ListJoinTokensResponse{}
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[12]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -825,7 +1044,7 @@ func (x *ListJoinTokensResponse) String() string {
 func (*ListJoinTokensResponse) ProtoMessage() {}
 
 func (x *ListJoinTokensResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[12]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -838,7 +1057,7 @@ func (x *ListJoinTokensResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinTokensResponse.ProtoReflect.Descriptor instead.
 func (*ListJoinTokensResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{12}
+	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListJoinTokensResponse) GetJoinTokens() []*JoinToken {
@@ -861,7 +1080,7 @@ type RevokeJoinTokensRequest struct {
 
 func (x *RevokeJoinTokensRequest) Reset() {
 	*x = RevokeJoinTokensRequest{}
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[13]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -873,7 +1092,7 @@ func (x *RevokeJoinTokensRequest) String() string {
 func (*RevokeJoinTokensRequest) ProtoMessage() {}
 
 func (x *RevokeJoinTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[13]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -886,7 +1105,7 @@ func (x *RevokeJoinTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeJoinTokensRequest.ProtoReflect.Descriptor instead.
 func (*RevokeJoinTokensRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{13}
+	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RevokeJoinTokensRequest) GetNames() []string {
@@ -913,7 +1132,7 @@ type RevokeJoinTokensResponse struct {
 
 func (x *RevokeJoinTokensResponse) Reset() {
 	*x = RevokeJoinTokensResponse{}
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[14]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -925,7 +1144,7 @@ func (x *RevokeJoinTokensResponse) String() string {
 func (*RevokeJoinTokensResponse) ProtoMessage() {}
 
 func (x *RevokeJoinTokensResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[14]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -938,7 +1157,7 @@ func (x *RevokeJoinTokensResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeJoinTokensResponse.ProtoReflect.Descriptor instead.
 func (*RevokeJoinTokensResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{14}
+	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RevokeJoinTokensResponse) GetJoinTokens() []*JoinToken {
@@ -964,7 +1183,7 @@ type RemoveMemberRequest struct {
 
 func (x *RemoveMemberRequest) Reset() {
 	*x = RemoveMemberRequest{}
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[15]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -976,7 +1195,7 @@ func (x *RemoveMemberRequest) String() string {
 func (*RemoveMemberRequest) ProtoMessage() {}
 
 func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[15]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -989,7 +1208,7 @@ func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMemberRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{15}
+	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RemoveMemberRequest) GetNode() string {
@@ -1037,7 +1256,7 @@ type RemoveMemberResponse struct {
 
 func (x *RemoveMemberResponse) Reset() {
 	*x = RemoveMemberResponse{}
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[16]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1049,7 +1268,7 @@ func (x *RemoveMemberResponse) String() string {
 func (*RemoveMemberResponse) ProtoMessage() {}
 
 func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[16]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1062,7 +1281,7 @@ func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMemberResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{16}
+	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RemoveMemberResponse) GetRemoved() *Member {
@@ -1101,7 +1320,7 @@ type StepDownRequest struct {
 
 func (x *StepDownRequest) Reset() {
 	*x = StepDownRequest{}
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[17]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1113,7 +1332,7 @@ func (x *StepDownRequest) String() string {
 func (*StepDownRequest) ProtoMessage() {}
 
 func (x *StepDownRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[17]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1126,7 +1345,7 @@ func (x *StepDownRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepDownRequest.ProtoReflect.Descriptor instead.
 func (*StepDownRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{17}
+	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{19}
 }
 
 type StepDownResponse struct {
@@ -1141,7 +1360,7 @@ type StepDownResponse struct {
 
 func (x *StepDownResponse) Reset() {
 	*x = StepDownResponse{}
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[18]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1153,7 +1372,7 @@ func (x *StepDownResponse) String() string {
 func (*StepDownResponse) ProtoMessage() {}
 
 func (x *StepDownResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[18]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1166,7 +1385,7 @@ func (x *StepDownResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepDownResponse.ProtoReflect.Descriptor instead.
 func (*StepDownResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{18}
+	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *StepDownResponse) GetPreviousLeader() string {
@@ -1191,7 +1410,7 @@ type RotateKeysRequest struct {
 
 func (x *RotateKeysRequest) Reset() {
 	*x = RotateKeysRequest{}
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[19]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1203,7 +1422,7 @@ func (x *RotateKeysRequest) String() string {
 func (*RotateKeysRequest) ProtoMessage() {}
 
 func (x *RotateKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[19]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1216,7 +1435,7 @@ func (x *RotateKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateKeysRequest.ProtoReflect.Descriptor instead.
 func (*RotateKeysRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{19}
+	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{21}
 }
 
 type RotateKeysResponse struct {
@@ -1229,7 +1448,7 @@ type RotateKeysResponse struct {
 
 func (x *RotateKeysResponse) Reset() {
 	*x = RotateKeysResponse{}
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[20]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1241,7 +1460,7 @@ func (x *RotateKeysResponse) String() string {
 func (*RotateKeysResponse) ProtoMessage() {}
 
 func (x *RotateKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[20]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1254,7 +1473,7 @@ func (x *RotateKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateKeysResponse.ProtoReflect.Descriptor instead.
 func (*RotateKeysResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{20}
+	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RotateKeysResponse) GetMembership() *Membership {
@@ -1281,7 +1500,7 @@ type MigrateStoreRequest struct {
 
 func (x *MigrateStoreRequest) Reset() {
 	*x = MigrateStoreRequest{}
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[21]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1293,7 +1512,7 @@ func (x *MigrateStoreRequest) String() string {
 func (*MigrateStoreRequest) ProtoMessage() {}
 
 func (x *MigrateStoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[21]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1306,7 +1525,7 @@ func (x *MigrateStoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrateStoreRequest.ProtoReflect.Descriptor instead.
 func (*MigrateStoreRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{21}
+	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *MigrateStoreRequest) GetFrom() string {
@@ -1352,7 +1571,7 @@ type MigrateStoreResponse struct {
 
 func (x *MigrateStoreResponse) Reset() {
 	*x = MigrateStoreResponse{}
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[22]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1364,7 +1583,7 @@ func (x *MigrateStoreResponse) String() string {
 func (*MigrateStoreResponse) ProtoMessage() {}
 
 func (x *MigrateStoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[22]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1377,7 +1596,7 @@ func (x *MigrateStoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrateStoreResponse.ProtoReflect.Descriptor instead.
 func (*MigrateStoreResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{22}
+	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *MigrateStoreResponse) GetStep() isMigrateStoreResponse_Step {
@@ -1446,7 +1665,7 @@ type Migration struct {
 
 func (x *Migration) Reset() {
 	*x = Migration{}
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[23]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1458,7 +1677,7 @@ func (x *Migration) String() string {
 func (*Migration) ProtoMessage() {}
 
 func (x *Migration) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[23]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1471,7 +1690,7 @@ func (x *Migration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Migration.ProtoReflect.Descriptor instead.
 func (*Migration) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{23}
+	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Migration) GetFrom() string {
@@ -1544,7 +1763,7 @@ type Record struct {
 
 func (x *Record) Reset() {
 	*x = Record{}
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[24]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1556,7 +1775,7 @@ func (x *Record) String() string {
 func (*Record) ProtoMessage() {}
 
 func (x *Record) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[24]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1569,7 +1788,7 @@ func (x *Record) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Record.ProtoReflect.Descriptor instead.
 func (*Record) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{24}
+	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Record) GetKey() string {
@@ -1629,7 +1848,7 @@ type ListRecordsRequest struct {
 
 func (x *ListRecordsRequest) Reset() {
 	*x = ListRecordsRequest{}
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[25]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1641,7 +1860,7 @@ func (x *ListRecordsRequest) String() string {
 func (*ListRecordsRequest) ProtoMessage() {}
 
 func (x *ListRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[25]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1654,7 +1873,7 @@ func (x *ListRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRecordsRequest.ProtoReflect.Descriptor instead.
 func (*ListRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{25}
+	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListRecordsRequest) GetPrefix() string {
@@ -1692,7 +1911,7 @@ type ListRecordsResponse struct {
 
 func (x *ListRecordsResponse) Reset() {
 	*x = ListRecordsResponse{}
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[26]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1704,7 +1923,7 @@ func (x *ListRecordsResponse) String() string {
 func (*ListRecordsResponse) ProtoMessage() {}
 
 func (x *ListRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[26]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1717,7 +1936,7 @@ func (x *ListRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRecordsResponse.ProtoReflect.Descriptor instead.
 func (*ListRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{26}
+	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListRecordsResponse) GetRecords() []*Record {
@@ -1753,7 +1972,7 @@ type GetRecordRequest struct {
 
 func (x *GetRecordRequest) Reset() {
 	*x = GetRecordRequest{}
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[27]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1765,7 +1984,7 @@ func (x *GetRecordRequest) String() string {
 func (*GetRecordRequest) ProtoMessage() {}
 
 func (x *GetRecordRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[27]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1778,7 +1997,7 @@ func (x *GetRecordRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecordRequest.ProtoReflect.Descriptor instead.
 func (*GetRecordRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{27}
+	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *GetRecordRequest) GetKey() string {
@@ -1809,7 +2028,7 @@ type DeleteRecordRequest struct {
 
 func (x *DeleteRecordRequest) Reset() {
 	*x = DeleteRecordRequest{}
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[28]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1821,7 +2040,7 @@ func (x *DeleteRecordRequest) String() string {
 func (*DeleteRecordRequest) ProtoMessage() {}
 
 func (x *DeleteRecordRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[28]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1834,7 +2053,7 @@ func (x *DeleteRecordRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRecordRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{28}
+	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *DeleteRecordRequest) GetKey() string {
@@ -1868,7 +2087,7 @@ type DeleteRecordResponse struct {
 
 func (x *DeleteRecordResponse) Reset() {
 	*x = DeleteRecordResponse{}
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[29]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1880,7 +2099,7 @@ func (x *DeleteRecordResponse) String() string {
 func (*DeleteRecordResponse) ProtoMessage() {}
 
 func (x *DeleteRecordResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_store_service_proto_msgTypes[29]
+	mi := &file_doproxy_v1_store_service_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1893,7 +2112,7 @@ func (x *DeleteRecordResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordResponse.ProtoReflect.Descriptor instead.
 func (*DeleteRecordResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{29}
+	return file_doproxy_v1_store_service_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *DeleteRecordResponse) GetRecord() *Record {
@@ -1910,7 +2129,7 @@ const file_doproxy_v1_store_service_proto_rawDesc = "" +
 	"\x1edoproxy/v1/store_service.proto\x12\n" +
 	"doproxy.v1\x1a\x17doproxy/v1/access.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x19google/api/resource.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"8\n" +
 	"\x0fGetStoreRequest\x12%\n" +
-	"\x0eknown_features\x18\x01 \x01(\x05R\rknownFeatures\"\x97\x02\n" +
+	"\x0eknown_features\x18\x01 \x01(\x05R\rknownFeatures\"\xc3\x02\n" +
 	"\x05Store\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12%\n" +
 	"\x04node\x18\x02 \x01(\tB\x11\xfaA\x0e\n" +
@@ -1921,7 +2140,30 @@ const file_doproxy_v1_store_service_proto_rawDesc = "" +
 	"\x05error\x18\x04 \x01(\tR\x05error\x12)\n" +
 	"\x10untrusted_reason\x18\x05 \x01(\tR\x0funtrustedReason\x12/\n" +
 	"\x13replacement_warning\x18\x06 \x01(\tR\x12replacementWarning\x12)\n" +
-	"\x10unknown_features\x18\a \x03(\tR\x0funknownFeatures\"\x81\x01\n" +
+	"\x10unknown_features\x18\a \x03(\tR\x0funknownFeatures\x12*\n" +
+	"\x04etcd\x18\b \x01(\v2\x16.doproxy.v1.EtcdStatusR\x04etcd\"\x9b\x01\n" +
+	"\n" +
+	"EtcdStatus\x120\n" +
+	"\amembers\x18\x01 \x03(\v2\x16.doproxy.v1.EtcdMemberR\amembers\x12\x16\n" +
+	"\x06quorum\x18\x02 \x01(\bR\x06quorum\x12+\n" +
+	"\x11failure_tolerance\x18\x03 \x01(\x05R\x10failureTolerance\x12\x16\n" +
+	"\x06alarms\x18\x04 \x03(\tR\x06alarms\"\xbc\x02\n" +
+	"\n" +
+	"EtcdMember\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
+	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12\x1a\n" +
+	"\bendpoint\x18\x03 \x01(\tR\bendpoint\x12\x18\n" +
+	"\aversion\x18\x04 \x01(\tR\aversion\x12\x16\n" +
+	"\x06leader\x18\x05 \x01(\bR\x06leader\x12\x14\n" +
+	"\x05voter\x18\x06 \x01(\bR\x05voter\x12\x16\n" +
+	"\x06health\x18\a \x01(\tR\x06health\x12\x14\n" +
+	"\x05error\x18\b \x01(\tR\x05error\x12\x1d\n" +
+	"\n" +
+	"size_bytes\x18\t \x01(\x03R\tsizeBytes\x12)\n" +
+	"\x11size_in_use_bytes\x18\n" +
+	" \x01(\x03R\x0esizeInUseBytes\x12\x1f\n" +
+	"\vquota_bytes\x18\v \x01(\x03R\n" +
+	"quotaBytes\"\x81\x01\n" +
 	"\n" +
 	"Membership\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12,\n" +
@@ -2079,90 +2321,94 @@ func file_doproxy_v1_store_service_proto_rawDescGZIP() []byte {
 	return file_doproxy_v1_store_service_proto_rawDescData
 }
 
-var file_doproxy_v1_store_service_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_doproxy_v1_store_service_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_doproxy_v1_store_service_proto_goTypes = []any{
 	(*GetStoreRequest)(nil),          // 0: doproxy.v1.GetStoreRequest
 	(*Store)(nil),                    // 1: doproxy.v1.Store
-	(*Membership)(nil),               // 2: doproxy.v1.Membership
-	(*Member)(nil),                   // 3: doproxy.v1.Member
-	(*InitStoreRequest)(nil),         // 4: doproxy.v1.InitStoreRequest
-	(*InitStoreResponse)(nil),        // 5: doproxy.v1.InitStoreResponse
-	(*JoinStoreRequest)(nil),         // 6: doproxy.v1.JoinStoreRequest
-	(*JoinStoreResponse)(nil),        // 7: doproxy.v1.JoinStoreResponse
-	(*CreateJoinTokenRequest)(nil),   // 8: doproxy.v1.CreateJoinTokenRequest
-	(*CreateJoinTokenResponse)(nil),  // 9: doproxy.v1.CreateJoinTokenResponse
-	(*JoinToken)(nil),                // 10: doproxy.v1.JoinToken
-	(*ListJoinTokensRequest)(nil),    // 11: doproxy.v1.ListJoinTokensRequest
-	(*ListJoinTokensResponse)(nil),   // 12: doproxy.v1.ListJoinTokensResponse
-	(*RevokeJoinTokensRequest)(nil),  // 13: doproxy.v1.RevokeJoinTokensRequest
-	(*RevokeJoinTokensResponse)(nil), // 14: doproxy.v1.RevokeJoinTokensResponse
-	(*RemoveMemberRequest)(nil),      // 15: doproxy.v1.RemoveMemberRequest
-	(*RemoveMemberResponse)(nil),     // 16: doproxy.v1.RemoveMemberResponse
-	(*StepDownRequest)(nil),          // 17: doproxy.v1.StepDownRequest
-	(*StepDownResponse)(nil),         // 18: doproxy.v1.StepDownResponse
-	(*RotateKeysRequest)(nil),        // 19: doproxy.v1.RotateKeysRequest
-	(*RotateKeysResponse)(nil),       // 20: doproxy.v1.RotateKeysResponse
-	(*MigrateStoreRequest)(nil),      // 21: doproxy.v1.MigrateStoreRequest
-	(*MigrateStoreResponse)(nil),     // 22: doproxy.v1.MigrateStoreResponse
-	(*Migration)(nil),                // 23: doproxy.v1.Migration
-	(*Record)(nil),                   // 24: doproxy.v1.Record
-	(*ListRecordsRequest)(nil),       // 25: doproxy.v1.ListRecordsRequest
-	(*ListRecordsResponse)(nil),      // 26: doproxy.v1.ListRecordsResponse
-	(*GetRecordRequest)(nil),         // 27: doproxy.v1.GetRecordRequest
-	(*DeleteRecordRequest)(nil),      // 28: doproxy.v1.DeleteRecordRequest
-	(*DeleteRecordResponse)(nil),     // 29: doproxy.v1.DeleteRecordResponse
-	(*timestamppb.Timestamp)(nil),    // 30: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),      // 31: google.protobuf.Duration
+	(*EtcdStatus)(nil),               // 2: doproxy.v1.EtcdStatus
+	(*EtcdMember)(nil),               // 3: doproxy.v1.EtcdMember
+	(*Membership)(nil),               // 4: doproxy.v1.Membership
+	(*Member)(nil),                   // 5: doproxy.v1.Member
+	(*InitStoreRequest)(nil),         // 6: doproxy.v1.InitStoreRequest
+	(*InitStoreResponse)(nil),        // 7: doproxy.v1.InitStoreResponse
+	(*JoinStoreRequest)(nil),         // 8: doproxy.v1.JoinStoreRequest
+	(*JoinStoreResponse)(nil),        // 9: doproxy.v1.JoinStoreResponse
+	(*CreateJoinTokenRequest)(nil),   // 10: doproxy.v1.CreateJoinTokenRequest
+	(*CreateJoinTokenResponse)(nil),  // 11: doproxy.v1.CreateJoinTokenResponse
+	(*JoinToken)(nil),                // 12: doproxy.v1.JoinToken
+	(*ListJoinTokensRequest)(nil),    // 13: doproxy.v1.ListJoinTokensRequest
+	(*ListJoinTokensResponse)(nil),   // 14: doproxy.v1.ListJoinTokensResponse
+	(*RevokeJoinTokensRequest)(nil),  // 15: doproxy.v1.RevokeJoinTokensRequest
+	(*RevokeJoinTokensResponse)(nil), // 16: doproxy.v1.RevokeJoinTokensResponse
+	(*RemoveMemberRequest)(nil),      // 17: doproxy.v1.RemoveMemberRequest
+	(*RemoveMemberResponse)(nil),     // 18: doproxy.v1.RemoveMemberResponse
+	(*StepDownRequest)(nil),          // 19: doproxy.v1.StepDownRequest
+	(*StepDownResponse)(nil),         // 20: doproxy.v1.StepDownResponse
+	(*RotateKeysRequest)(nil),        // 21: doproxy.v1.RotateKeysRequest
+	(*RotateKeysResponse)(nil),       // 22: doproxy.v1.RotateKeysResponse
+	(*MigrateStoreRequest)(nil),      // 23: doproxy.v1.MigrateStoreRequest
+	(*MigrateStoreResponse)(nil),     // 24: doproxy.v1.MigrateStoreResponse
+	(*Migration)(nil),                // 25: doproxy.v1.Migration
+	(*Record)(nil),                   // 26: doproxy.v1.Record
+	(*ListRecordsRequest)(nil),       // 27: doproxy.v1.ListRecordsRequest
+	(*ListRecordsResponse)(nil),      // 28: doproxy.v1.ListRecordsResponse
+	(*GetRecordRequest)(nil),         // 29: doproxy.v1.GetRecordRequest
+	(*DeleteRecordRequest)(nil),      // 30: doproxy.v1.DeleteRecordRequest
+	(*DeleteRecordResponse)(nil),     // 31: doproxy.v1.DeleteRecordResponse
+	(*timestamppb.Timestamp)(nil),    // 32: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),      // 33: google.protobuf.Duration
 }
 var file_doproxy_v1_store_service_proto_depIdxs = []int32{
-	2,  // 0: doproxy.v1.Store.membership:type_name -> doproxy.v1.Membership
-	3,  // 1: doproxy.v1.Membership.members:type_name -> doproxy.v1.Member
-	30, // 2: doproxy.v1.Member.health_time:type_name -> google.protobuf.Timestamp
-	30, // 3: doproxy.v1.Member.key_time:type_name -> google.protobuf.Timestamp
-	2,  // 4: doproxy.v1.JoinStoreResponse.membership:type_name -> doproxy.v1.Membership
-	31, // 5: doproxy.v1.CreateJoinTokenRequest.ttl:type_name -> google.protobuf.Duration
-	30, // 6: doproxy.v1.CreateJoinTokenResponse.expire_time:type_name -> google.protobuf.Timestamp
-	30, // 7: doproxy.v1.JoinToken.expire_time:type_name -> google.protobuf.Timestamp
-	10, // 8: doproxy.v1.ListJoinTokensResponse.join_tokens:type_name -> doproxy.v1.JoinToken
-	10, // 9: doproxy.v1.RevokeJoinTokensResponse.join_tokens:type_name -> doproxy.v1.JoinToken
-	3,  // 10: doproxy.v1.RemoveMemberResponse.removed:type_name -> doproxy.v1.Member
-	2,  // 11: doproxy.v1.RemoveMemberResponse.remaining:type_name -> doproxy.v1.Membership
-	2,  // 12: doproxy.v1.RotateKeysResponse.membership:type_name -> doproxy.v1.Membership
-	23, // 13: doproxy.v1.MigrateStoreResponse.result:type_name -> doproxy.v1.Migration
-	31, // 14: doproxy.v1.Migration.delay:type_name -> google.protobuf.Duration
-	24, // 15: doproxy.v1.ListRecordsResponse.records:type_name -> doproxy.v1.Record
-	24, // 16: doproxy.v1.DeleteRecordResponse.record:type_name -> doproxy.v1.Record
-	0,  // 17: doproxy.v1.StoreService.GetStore:input_type -> doproxy.v1.GetStoreRequest
-	4,  // 18: doproxy.v1.StoreService.InitStore:input_type -> doproxy.v1.InitStoreRequest
-	6,  // 19: doproxy.v1.StoreService.JoinStore:input_type -> doproxy.v1.JoinStoreRequest
-	8,  // 20: doproxy.v1.StoreService.CreateJoinToken:input_type -> doproxy.v1.CreateJoinTokenRequest
-	11, // 21: doproxy.v1.StoreService.ListJoinTokens:input_type -> doproxy.v1.ListJoinTokensRequest
-	13, // 22: doproxy.v1.StoreService.RevokeJoinTokens:input_type -> doproxy.v1.RevokeJoinTokensRequest
-	15, // 23: doproxy.v1.StoreService.RemoveMember:input_type -> doproxy.v1.RemoveMemberRequest
-	17, // 24: doproxy.v1.StoreService.StepDown:input_type -> doproxy.v1.StepDownRequest
-	19, // 25: doproxy.v1.StoreService.RotateKeys:input_type -> doproxy.v1.RotateKeysRequest
-	21, // 26: doproxy.v1.StoreService.MigrateStore:input_type -> doproxy.v1.MigrateStoreRequest
-	25, // 27: doproxy.v1.StoreService.ListRecords:input_type -> doproxy.v1.ListRecordsRequest
-	27, // 28: doproxy.v1.StoreService.GetRecord:input_type -> doproxy.v1.GetRecordRequest
-	28, // 29: doproxy.v1.StoreService.DeleteRecord:input_type -> doproxy.v1.DeleteRecordRequest
-	1,  // 30: doproxy.v1.StoreService.GetStore:output_type -> doproxy.v1.Store
-	5,  // 31: doproxy.v1.StoreService.InitStore:output_type -> doproxy.v1.InitStoreResponse
-	7,  // 32: doproxy.v1.StoreService.JoinStore:output_type -> doproxy.v1.JoinStoreResponse
-	9,  // 33: doproxy.v1.StoreService.CreateJoinToken:output_type -> doproxy.v1.CreateJoinTokenResponse
-	12, // 34: doproxy.v1.StoreService.ListJoinTokens:output_type -> doproxy.v1.ListJoinTokensResponse
-	14, // 35: doproxy.v1.StoreService.RevokeJoinTokens:output_type -> doproxy.v1.RevokeJoinTokensResponse
-	16, // 36: doproxy.v1.StoreService.RemoveMember:output_type -> doproxy.v1.RemoveMemberResponse
-	18, // 37: doproxy.v1.StoreService.StepDown:output_type -> doproxy.v1.StepDownResponse
-	20, // 38: doproxy.v1.StoreService.RotateKeys:output_type -> doproxy.v1.RotateKeysResponse
-	22, // 39: doproxy.v1.StoreService.MigrateStore:output_type -> doproxy.v1.MigrateStoreResponse
-	26, // 40: doproxy.v1.StoreService.ListRecords:output_type -> doproxy.v1.ListRecordsResponse
-	24, // 41: doproxy.v1.StoreService.GetRecord:output_type -> doproxy.v1.Record
-	29, // 42: doproxy.v1.StoreService.DeleteRecord:output_type -> doproxy.v1.DeleteRecordResponse
-	30, // [30:43] is the sub-list for method output_type
-	17, // [17:30] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	4,  // 0: doproxy.v1.Store.membership:type_name -> doproxy.v1.Membership
+	2,  // 1: doproxy.v1.Store.etcd:type_name -> doproxy.v1.EtcdStatus
+	3,  // 2: doproxy.v1.EtcdStatus.members:type_name -> doproxy.v1.EtcdMember
+	5,  // 3: doproxy.v1.Membership.members:type_name -> doproxy.v1.Member
+	32, // 4: doproxy.v1.Member.health_time:type_name -> google.protobuf.Timestamp
+	32, // 5: doproxy.v1.Member.key_time:type_name -> google.protobuf.Timestamp
+	4,  // 6: doproxy.v1.JoinStoreResponse.membership:type_name -> doproxy.v1.Membership
+	33, // 7: doproxy.v1.CreateJoinTokenRequest.ttl:type_name -> google.protobuf.Duration
+	32, // 8: doproxy.v1.CreateJoinTokenResponse.expire_time:type_name -> google.protobuf.Timestamp
+	32, // 9: doproxy.v1.JoinToken.expire_time:type_name -> google.protobuf.Timestamp
+	12, // 10: doproxy.v1.ListJoinTokensResponse.join_tokens:type_name -> doproxy.v1.JoinToken
+	12, // 11: doproxy.v1.RevokeJoinTokensResponse.join_tokens:type_name -> doproxy.v1.JoinToken
+	5,  // 12: doproxy.v1.RemoveMemberResponse.removed:type_name -> doproxy.v1.Member
+	4,  // 13: doproxy.v1.RemoveMemberResponse.remaining:type_name -> doproxy.v1.Membership
+	4,  // 14: doproxy.v1.RotateKeysResponse.membership:type_name -> doproxy.v1.Membership
+	25, // 15: doproxy.v1.MigrateStoreResponse.result:type_name -> doproxy.v1.Migration
+	33, // 16: doproxy.v1.Migration.delay:type_name -> google.protobuf.Duration
+	26, // 17: doproxy.v1.ListRecordsResponse.records:type_name -> doproxy.v1.Record
+	26, // 18: doproxy.v1.DeleteRecordResponse.record:type_name -> doproxy.v1.Record
+	0,  // 19: doproxy.v1.StoreService.GetStore:input_type -> doproxy.v1.GetStoreRequest
+	6,  // 20: doproxy.v1.StoreService.InitStore:input_type -> doproxy.v1.InitStoreRequest
+	8,  // 21: doproxy.v1.StoreService.JoinStore:input_type -> doproxy.v1.JoinStoreRequest
+	10, // 22: doproxy.v1.StoreService.CreateJoinToken:input_type -> doproxy.v1.CreateJoinTokenRequest
+	13, // 23: doproxy.v1.StoreService.ListJoinTokens:input_type -> doproxy.v1.ListJoinTokensRequest
+	15, // 24: doproxy.v1.StoreService.RevokeJoinTokens:input_type -> doproxy.v1.RevokeJoinTokensRequest
+	17, // 25: doproxy.v1.StoreService.RemoveMember:input_type -> doproxy.v1.RemoveMemberRequest
+	19, // 26: doproxy.v1.StoreService.StepDown:input_type -> doproxy.v1.StepDownRequest
+	21, // 27: doproxy.v1.StoreService.RotateKeys:input_type -> doproxy.v1.RotateKeysRequest
+	23, // 28: doproxy.v1.StoreService.MigrateStore:input_type -> doproxy.v1.MigrateStoreRequest
+	27, // 29: doproxy.v1.StoreService.ListRecords:input_type -> doproxy.v1.ListRecordsRequest
+	29, // 30: doproxy.v1.StoreService.GetRecord:input_type -> doproxy.v1.GetRecordRequest
+	30, // 31: doproxy.v1.StoreService.DeleteRecord:input_type -> doproxy.v1.DeleteRecordRequest
+	1,  // 32: doproxy.v1.StoreService.GetStore:output_type -> doproxy.v1.Store
+	7,  // 33: doproxy.v1.StoreService.InitStore:output_type -> doproxy.v1.InitStoreResponse
+	9,  // 34: doproxy.v1.StoreService.JoinStore:output_type -> doproxy.v1.JoinStoreResponse
+	11, // 35: doproxy.v1.StoreService.CreateJoinToken:output_type -> doproxy.v1.CreateJoinTokenResponse
+	14, // 36: doproxy.v1.StoreService.ListJoinTokens:output_type -> doproxy.v1.ListJoinTokensResponse
+	16, // 37: doproxy.v1.StoreService.RevokeJoinTokens:output_type -> doproxy.v1.RevokeJoinTokensResponse
+	18, // 38: doproxy.v1.StoreService.RemoveMember:output_type -> doproxy.v1.RemoveMemberResponse
+	20, // 39: doproxy.v1.StoreService.StepDown:output_type -> doproxy.v1.StepDownResponse
+	22, // 40: doproxy.v1.StoreService.RotateKeys:output_type -> doproxy.v1.RotateKeysResponse
+	24, // 41: doproxy.v1.StoreService.MigrateStore:output_type -> doproxy.v1.MigrateStoreResponse
+	28, // 42: doproxy.v1.StoreService.ListRecords:output_type -> doproxy.v1.ListRecordsResponse
+	26, // 43: doproxy.v1.StoreService.GetRecord:output_type -> doproxy.v1.Record
+	31, // 44: doproxy.v1.StoreService.DeleteRecord:output_type -> doproxy.v1.DeleteRecordResponse
+	32, // [32:45] is the sub-list for method output_type
+	19, // [19:32] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_doproxy_v1_store_service_proto_init() }
@@ -2171,8 +2417,8 @@ func file_doproxy_v1_store_service_proto_init() {
 		return
 	}
 	file_doproxy_v1_access_proto_init()
-	file_doproxy_v1_store_service_proto_msgTypes[3].OneofWrappers = []any{}
-	file_doproxy_v1_store_service_proto_msgTypes[22].OneofWrappers = []any{
+	file_doproxy_v1_store_service_proto_msgTypes[5].OneofWrappers = []any{}
+	file_doproxy_v1_store_service_proto_msgTypes[24].OneofWrappers = []any{
 		(*MigrateStoreResponse_Progress)(nil),
 		(*MigrateStoreResponse_Result)(nil),
 	}
@@ -2182,7 +2428,7 @@ func file_doproxy_v1_store_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_doproxy_v1_store_service_proto_rawDesc), len(file_doproxy_v1_store_service_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   30,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

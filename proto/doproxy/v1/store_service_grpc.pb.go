@@ -43,7 +43,7 @@ const (
 // yet. All except GetStore and the record methods return FAILED_PRECONDITION if the node's
 // configuration has no raft.address.
 type StoreServiceClient interface {
-	// Returns the store that this node uses and the members of the integrated store.
+	// Returns the store that this node uses, and its members.
 	GetStore(ctx context.Context, in *GetStoreRequest, opts ...grpc.CallOption) (*Store, error)
 	// Creates an integrated store with this node as its first member. Returns FAILED_PRECONDITION if
 	// the node is already a member.
@@ -232,7 +232,7 @@ func (c *storeServiceClient) DeleteRecord(ctx context.Context, in *DeleteRecordR
 // yet. All except GetStore and the record methods return FAILED_PRECONDITION if the node's
 // configuration has no raft.address.
 type StoreServiceServer interface {
-	// Returns the store that this node uses and the members of the integrated store.
+	// Returns the store that this node uses, and its members.
 	GetStore(context.Context, *GetStoreRequest) (*Store, error)
 	// Creates an integrated store with this node as its first member. Returns FAILED_PRECONDITION if
 	// the node is already a member.

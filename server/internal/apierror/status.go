@@ -14,8 +14,10 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
+const trafficUnaffected = "traffic is not affected"
+
 // noHarm is the claim of errors that the store causes.
-const noHarm = "traffic is not affected and " + api.NothingChanged
+const noHarm = trafficUnaffected + " and " + api.NothingChanged
 
 // From converts an error to an API error. It returns nil for context errors and gRPC statuses.
 func From(err error) *api.Error {

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/storeaccess"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -38,8 +40,7 @@ func NodeBehind(cause error) error {
 
 // Untrusted reports a store that responds, but whose records must not be used.
 func Untrusted(cause error) error {
-	fix := "if the store was lost, recreate the inventory with `doproxy rebuild`; " +
-		"see `doproxy help docs/disaster-recovery.md#the-store-is-lost`"
+	fix := storeaccess.Fix(inventory.ErrWiped)
 	switch {
 	case errors.Is(cause, inventory.ErrSchema):
 		fix = "use a node that runs the newer version"
@@ -64,6 +65,24 @@ func CommitFailed(err error, requestID string) error {
 	}
 	return &api.Error{Code: codes.Unavailable, Reason: api.ReasonOutcomeUnknown, Retry: 2 * time.Second, Cause: err,
 		Message: "the store timed out and may have lost its quorum: the change may or may not have been made; " +
-			"traffic is not affected: " + fix,
+			trafficUnaffected + ": " + fix,
 		Metadata: map[string]string{"request_id": requestID}}
+}
+
+// WithoutStore adds another way to the error of a request that the store has failed, and withdraws its claim about traffic. It is for
+// requests that are made because traffic is affected. Other errors are returned unchanged.
+func WithoutStore(err error, otherWay string) error {
+	e := From(err)
+	if e == nil || e.Claim != noHarm && e.Reason != api.ReasonOutcomeUnknown {
+		return err
+	}
+
+	changed := *e
+	if e.Claim == noHarm {
+		changed.Claim = api.NothingChanged
+		changed.Advice = strings.TrimPrefix(e.Advice+"; "+otherWay, "; ")
+	} else {
+		changed.Message = strings.Replace(e.Message, "; "+trafficUnaffected, "", 1) + "; " + otherWay
+	}
+	return &changed
 }

@@ -52,7 +52,7 @@ func lostNodeFix(m *inventory.Member) string {
 	if m.LaunchedAs != "" {
 		return launchedetcd.ReplaceFix(m.LaunchedAs)
 	}
-	return "`doproxy node delete " + m.Name + "`"
+	return "`doproxy cluster member delete " + m.Name + "`, or with etcd `doproxy node delete " + m.Name + "`"
 }
 
 // isRetiring reports whether the leader is removing a node that was still responsive when its drain began.

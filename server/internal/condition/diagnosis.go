@@ -88,7 +88,10 @@ func lacksCertificate(st *inventory.State, hosts []string) bool {
 // NodeDiagnosis returns the problems that involve a node. Without the store, that is the only one known.
 func NodeDiagnosis(h *pb.Health, node string) *pb.Diagnosis {
 	name := api.NodeName(node)
-	return selectProblems(h, func(c *pb.Condition) bool { return c.GetNode() == name || typeOf(c) == inventory.EventStoreUnreachable })
+	return selectProblems(h, func(c *pb.Condition) bool {
+		makesReportsStale := typeOf(c) == inventory.EventStoreUnreachable || typeOf(c) == condition.StoreReadOnly
+		return c.GetNode() == name || makesReportsStale
+	})
 }
 
 func selectProblems(h *pb.Health, matches func(*pb.Condition) bool) *pb.Diagnosis {

@@ -80,11 +80,13 @@ func (s *Service) DrainNode(req *pb.DrainNodeRequest, stream grpc.ServerStreamin
 	if err != nil {
 		return err
 	}
+	warning := s.restartWarning(ctx, req)
 	st, reached := s.Store.Await(ctx, out.Revision)
 	if !reached || m.DryRun {
 		first := f.Snapshot(st, now)
 		first.Node, first.Conditions = out.Result, api.ConditionsToProto(condition.Blockers(st, nil))
 		first.Operation = out.Operation
+		first.RestartWarning = warning
 		first.Node.Operation = nil
 		for _, ip := range first.ReservedIps {
 			if address, err := netip.ParseAddr(ip.Address); err == nil && m.DryRun && s.Target != nil {
@@ -112,6 +114,7 @@ func (s *Service) DrainNode(req *pb.DrainNodeRequest, stream grpc.ServerStreamin
 			return next, true, err
 		}
 		m.Operation = out.Operation
+		m.RestartWarning = warning
 		if !proto.Equal(m, last) {
 			last = m
 			if err := stream.Send(m); err != nil {
@@ -120,6 +123,14 @@ func (s *Service) DrainNode(req *pb.DrainNodeRequest, stream grpc.ServerStreamin
 		}
 		return next, m.GetDone() || once, nil
 	})
+}
+
+// restartWarning is empty for a node that leaves, because the removal of its member has its own check of the quorum.
+func (s *Service) restartWarning(ctx context.Context, req *pb.DrainNodeRequest) string {
+	if req.GetLeave() {
+		return ""
+	}
+	return s.RestartWarning(ctx, api.ID(req.GetName()))
 }
 
 // UndrainNode implements pb.NodeServiceServer.

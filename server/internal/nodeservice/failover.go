@@ -15,6 +15,7 @@ import (
 	"github.com/doproxy/doproxy/internal/change"
 	catalog "github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/lists"
+	"github.com/doproxy/doproxy/internal/model/problem"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -64,7 +65,7 @@ func (s *Service) Failover(req *pb.FailoverRequest, stream grpc.ServerStreamingS
 		return d, nil
 	})
 	if err != nil {
-		return err
+		return apierror.WithoutStore(err, manualFailover(s.Store.Mirror.State(), address, to))
 	}
 	if m.DryRun {
 		return stream.Send(&pb.FailoverResponse{ReservedIp: out.Result.IP, TargetNode: out.Result.Target})
@@ -94,6 +95,15 @@ func (s *Service) Failover(req *pb.FailoverRequest, stream grpc.ServerStreamingS
 		}
 		return m.GetDone() || req.GetNoWait(), nil
 	})
+}
+
+// manualFailover says how to move an address while the store is out. It chooses no node, because their reports are stale.
+func manualFailover(st *inventory.State, address netip.Addr, to string) string {
+	var droplet int64
+	if m := st.Members.Get(to); m != nil {
+		droplet = m.Droplet
+	}
+	return "if your site fails at this address and works at the new node's own, move it with " + problem.ReassignCommand(address, droplet)
 }
 
 // decideFailover checks that an address can move to a node.

@@ -1,6 +1,7 @@
 package nodeservice
 
 import (
+	"context"
 	"net/netip"
 	"time"
 
@@ -19,6 +20,8 @@ type Service struct {
 	Local         Local
 	Trail         trail.Trail // nil without an audit log
 	ReloadTimeout time.Duration
+
+	RestartWarning func(ctx context.Context, node string) string
 
 	Target func(*inventory.State, netip.Addr, string) (string, error) // may be nil
 }

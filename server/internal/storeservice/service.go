@@ -1,8 +1,10 @@
 package storeservice
 
 import (
+	"context"
 	"log/slog"
 
+	"github.com/doproxy/doproxy/internal/model/etcdhealth"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/txn"
 )
@@ -17,4 +19,5 @@ type Service struct {
 	StoreAdmin         StoreAdmin // nil without raft.address
 	Migrator           Migrator   // nil unless both stores are configured
 	ReplacementWarning func() string
+	EtcdStatus         func(context.Context) etcdhealth.Status // nil unless the inventory is in etcd
 }

@@ -132,6 +132,9 @@ func (s *Service) GetStore(ctx context.Context, req *pb.GetStoreRequest) (*pb.St
 	if known := int(req.GetKnownFeatures()); known > 0 {
 		resp.UnknownFeatures = s.Store.Mirror.State().FeaturesBeyond(known)
 	}
+	if s.EtcdStatus != nil {
+		resp.Etcd = etcdToProto(s.EtcdStatus(ctx))
+	}
 	if s.StoreAdmin == nil {
 		return resp, nil
 	}
