@@ -18,9 +18,10 @@ func Command(opts cli.Options) *cobra.Command {
 /etc/doproxy/doproxy.yml, start the agent, and create or join a cluster. The command
 returns once HAProxy responds, and is safe to run again after an error.
 
-FILE is a doproxy.yml: its pools, limits and ingress are applied to the cluster, and the
-other keys configure its nodes. With --join, all settings come from the cluster. An
-existing handwritten doproxy.yml is saved as doproxy.yml.former.
+FILE is a doproxy.yml. Its pools, limits and ingress are applied only to a new cluster:
+use doproxy apply to change an existing one. The other keys configure the node. With
+--join, all settings come from the cluster. An existing handwritten doproxy.yml is saved
+as doproxy.yml.former.
 
 Secrets are read from a prompt or standard input: the DigitalOcean token or, with --join,
 a join token from ` + "`doproxy cluster token`" + ` on an existing load balancer.`,

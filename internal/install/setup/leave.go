@@ -160,7 +160,7 @@ func (l *leaving) removeFiles(ctx context.Context, _ bool) error {
 	if err != nil {
 		return err
 	}
-	if err := remove(append(saved, agent.RotatedTokenPath(state), tokenFile, configFile)...); err != nil {
+	if err := remove(append(saved, agent.RotatedTokenPath(state), tokenFile, foundingFile, configFile)...); err != nil {
 		return err
 	}
 	for _, name := range deploy.Units() {

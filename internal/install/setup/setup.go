@@ -21,6 +21,7 @@ import (
 	"github.com/doproxy/doproxy/internal/agent"
 	"github.com/doproxy/doproxy/internal/cli"
 	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/model/etcdhealth"
 	"github.com/doproxy/doproxy/inventory/raft"
 )
 
@@ -43,7 +44,7 @@ type setup struct {
 	metadata  string // URL of the metadata service; empty for the script's default
 	token     string // DigitalOcean's; empty if the one in place stays
 	joinToken string
-	// document is what the cluster gets: a file of `doproxy apply`, or empty.
+	// document is what a new cluster gets: a file of `doproxy apply`, or empty.
 	document string
 }
 
@@ -222,6 +223,9 @@ func (s *setup) startAgent(ctx context.Context) error {
 	if out, err := output(ctx, nil, program, "agent", "--check", "--config", configFile); err != nil {
 		return &cli.Failure{Op: op, Err: errors.New("the configuration is invalid:\n" + out), Exit: cli.ExitUsage}
 	}
+	if err := s.decideFounder(ctx); err != nil {
+		return err
+	}
 	if err := run(ctx, "systemctl", "daemon-reload"); err != nil {
 		return err
 	}
@@ -231,7 +235,7 @@ func (s *setup) startAgent(ctx context.Context) error {
 	return run(ctx, "systemctl", "restart", "doproxy")
 }
 
-// enter begins the cluster or joins it, gives it what FILE has for it, and waits until HAProxy answers.
+// enter begins the cluster with the pools and settings of FILE, or joins it, and waits until HAProxy answers.
 func (s *setup) enter(ctx context.Context) error {
 	cfg, err := config.Load(configFile, os.LookupEnv)
 	if err != nil {
@@ -249,7 +253,8 @@ func (s *setup) enter(ctx context.Context) error {
 	default:
 		err = doproxy(ctx, cfg, nil, io.Discard, errs, "cluster", "init", "--force="+strconv.FormatBool(s.force))
 	}
-	if err == nil && s.document != "" {
+	isFounder := exists(foundingFile)
+	if err == nil && isFounder && s.document != "" {
 		err = doproxy(ctx, cfg, nil, out, errs, "apply", "--at-once", "--wait-pools-only",
 			"--no-wait="+strconv.FormatBool(s.noWait), "-f", s.document)
 	}
@@ -260,15 +265,19 @@ func (s *setup) enter(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if !isFounder && s.document != "" {
+		s.reportDifferences(ctx, cfg)
+	}
 	return s.finish(cfg, address)
 }
 
-// finish says what was done, and how the next machine is added.
+// finish records and says that the setup is done, and how the next machine is added.
 func (s *setup) finish(cfg *config.Config, address string) error {
-	next := "doproxy setup --join"
-	if cfg.Store != config.StoreRaft {
-		next = "doproxy setup " + cmp.Or(s.options.file, "doproxy.yml")
+	if err := remove(foundingFile); err != nil {
+		return err
 	}
+
+	next := s.nextCommand(cfg.Store)
 	if s.console.IsJSON() {
 		return s.console.JSON(map[string]any{"node": cfg.Node, "address": address, "next": next})
 	}
@@ -276,6 +285,8 @@ func (s *setup) finish(cfg *config.Config, address string) error {
 	switch {
 	case s.join:
 	case cfg.Store != config.StoreRaft:
+		s.console.Printf("etcd must run with %s, or it fills up and failover stops (`doproxy help docs/etcd.md#compaction`).\n",
+			etcdhealth.CompactionFlag)
 		s.console.Printf("On the next machine, run: %s\n", next)
 	default:
 		if s.document == "" && len(cfg.Pools) == 0 {
