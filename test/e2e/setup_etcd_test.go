@@ -26,13 +26,13 @@ func TestSetupOnEtcd(t *testing.T) {
 	first.Run("systemd-run", "/root/etcd", "--data-dir=/root/data", "--listen-client-urls="+endpoint, "--advertise-client-urls="+endpoint)
 
 	const file = "/root/doproxy.yml"
-	write := func(m *machinetest.Machine, size, release string, limit int) {
+	write := func(m *machinetest.Machine, release string, limit int, more string) {
 		text := fmt.Sprintf(`digitalocean: {url: %q, allow_addresses: [198.18.0.0/15], metadata_url: %q}
 etcd: {endpoints: [%q]}
 limits: {droplets: %d}
-pools: [{name: web, template: {region: nyc3, size: %s, image: ubuntu-24-04-x64, user_data: "#!/bin/sh\n# %s\n"}}]
-`, machine.CloudURL+"/", machine.MetadataURL, endpoint, limit, size, release)
-		if err := os.WriteFile(m.Path(file), []byte(text), 0o600); err != nil {
+pools: [{name: web, template: {region: nyc3, size: s-1vcpu-1gb, image: ubuntu-24-04-x64, user_data: "#!/bin/sh\n# %s\n"}}]
+`, machine.CloudURL+"/", machine.MetadataURL, endpoint, limit, release)
+		if err := os.WriteFile(m.Path(file), []byte(text+more), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -45,21 +45,21 @@ pools: [{name: web, template: {region: nyc3, size: %s, image: ubuntu-24-04-x64, 
 		}
 	}
 
-	write(first, "s-none", "first-day", 11)
+	write(first, "first-day", 11, "load_balancers: {count: 3, size: s-none}\n")
 	said, err := n.doproxy(first, dosim.DefaultToken, "setup", "--api", file)
 	if err == nil || !strings.Contains(said, "s-none") {
 		t.Fatalf("got %v and %q, want an error about the size", err, said)
 	}
-	write(first, "s-1vcpu-1gb", "first-day", 11)
+	write(first, "first-day", 11, "")
 	expect(n.mustRun(first, "", "setup", "--api", file), "run: doproxy setup --api "+file, "--auto-compaction-retention")
-	expect(first.Run("doproxy", "backup"), "first-day", "s-1vcpu-1gb")
+	expect(first.Run("doproxy", "backup", "--secrets"), "first-day", "droplets: 11")
 
-	write(first, "s-1vcpu-1gb", "later-day", 22)
+	write(first, "later-day", 22, "")
 	first.Run("doproxy", "apply", "-f", file)
 	for _, m := range []*machinetest.Machine{second, first} {
-		write(m, "s-1vcpu-1gb", "first-day", 11)
+		write(m, "first-day", 11, "")
 		expect(n.mustRun(m, dosim.DefaultToken, "setup", "--api", file), "differs in pool web, the settings", "doproxy apply")
-		expect(m.Run("doproxy", "backup"), "later-day", "droplets: 22")
+		expect(m.Run("doproxy", "backup", "--secrets"), "later-day", "droplets: 22")
 	}
 
 	expect(n.mustRun(second, "", "node", "drain", first.Name, "--force"), "is drained.", "would stop scaling and failover")
