@@ -17,8 +17,8 @@ const accountUUID = "5d0a1c40-0000-4000-8000-00000000d051"
 func (s catalogueAPI) getAccount(*request) answer {
 	return ok(map[string]any{"account": map[string]any{
 		"droplet_limit":     s.options.DropletLimit,
-		"floating_ip_limit": reservedIPLimit,
-		"reserved_ip_limit": reservedIPLimit,
+		"floating_ip_limit": s.options.ReservedIPLimit,
+		"reserved_ip_limit": s.options.ReservedIPLimit,
 		"volume_limit":      100,
 		"email":             "sim@example.com",
 		"name":              "Simulator",

@@ -119,6 +119,7 @@ func (s *Sim) adminRoutes(mux *http.ServeMux) {
 	admin("GET /_sim/droplets/{id}", a.withDroplet(a.adminDroplet))
 	admin("PATCH /_sim/droplets/{id}", a.withDroplet(s.adminSetDroplet))
 	admin("PUT /_sim/droplets/{id}/host", a.withDroplet(s.adminHost))
+	admin("PATCH /_sim/limits", a.adminSetLimits)
 	admin("GET /_sim/release-runs", s.adminReleaseRuns)
 	admin("GET /_sim/assigns", s.adminAssigns)
 	admin("DELETE /_sim/assigns", s.adminResetAssigns)

@@ -126,7 +126,7 @@ func (e endpoint) work(r *request, b injection) (answer, http.Header) {
 	if !authorized {
 		return unauthorized, nil
 	}
-	allowed, limits := e.sim.limiter.take(r.now)
+	allowed, limits := e.limiter().take(r.now)
 	if !allowed {
 		return tooManyRequests, limits
 	}

@@ -132,7 +132,7 @@ func (s *Sim) applyMachines() {
 	for _, d := range s.state.Droplets {
 		if m := d.machine; m != nil && (d.Status != statusNew || !d.Behaviour.NeverBoot) {
 			w := Machine{
-				ID: d.ID, Name: m.hostname, Region: d.Region, Image: m.image, UserData: d.UserData, Keys: m.keys,
+				ID: d.ID, Name: m.hostname, Region: d.Region, Image: m.image, UserData: encodeTwice(d.UserData), Keys: m.keys,
 				Private: d.Private, Public: d.Public, Anchor: d.anchor(), ReservedIP: held[d.ID], Unrouted: s.state.unroutedFrom(d),
 				Disk: m.disk, Boots: m.boots, Off: m.off, Abrupt: m.abrupt, VendorDelay: time.Duration(d.Behaviour.VendorDelay),
 			}
@@ -206,4 +206,13 @@ func (s *account) peerNetworks(p *firewallPeers) []netip.Prefix {
 // Addresses are all that a machine has, the private one first.
 func (m Machine) Addresses() []netip.Addr {
 	return slices.DeleteFunc([]netip.Addr{m.Private, m.Public, m.Anchor}, func(a netip.Addr) bool { return !a.IsValid() })
+}
+
+// encodeTwice returns user data as DigitalOcean's users report that it arrives: each byte is read as Latin-1, and encoded as UTF-8 again.
+func encodeTwice(userData string) string {
+	characters := make([]rune, len(userData))
+	for i := range characters {
+		characters[i] = rune(userData[i])
+	}
+	return string(characters)
 }

@@ -13,9 +13,10 @@ import (
 
 // What Options' zero values stand for.
 const (
-	DefaultToken        = "sim-token"
-	DefaultDropletPort  = 8080
-	DefaultDropletLimit = 10000
+	DefaultToken           = "sim-token"
+	DefaultDropletPort     = 8080
+	DefaultDropletLimit    = 10000
+	DefaultReservedIPLimit = 500
 	// AutoPrefix lets the simulator choose a free /16 of 127.0.0.0/8.
 	AutoPrefix = "auto"
 )
@@ -91,11 +92,16 @@ type Options struct {
 
 	// DropletLimit is how many droplets the account may have; 0 is DefaultDropletLimit.
 	DropletLimit int
+	// ReservedIPLimit is how many reserved IPv4 addresses it may have; 0 is DefaultReservedIPLimit.
+	ReservedIPLimit int
 
 	// RateLimitHour and RateLimitMinute are how many calls are answered in any
 	// hour and any minute; 0 is no limit.
 	RateLimitHour   int
 	RateLimitMinute int
+	// RateLimitKeyLists is how many lists of SSH keys are served in any minute, independently of those limits. With 0, they count like
+	// other calls. DigitalOcean allows KeyListsPerMinute.
+	RateLimitKeyLists int
 
 	// StateFile keeps the state over restarts; "" keeps nothing. The file is
 	// written shortly after a change, and by Close.
@@ -125,6 +131,7 @@ func (o Options) Validate() error {
 		value int
 	}{
 		{"DropletLimit", o.DropletLimit}, {"RateLimitHour", o.RateLimitHour}, {"RateLimitMinute", o.RateLimitMinute},
+		{"ReservedIPLimit", o.ReservedIPLimit}, {"RateLimitKeyLists", o.RateLimitKeyLists},
 	} {
 		if n.value < 0 {
 			errs = append(errs, fmt.Errorf("%s is %d: give 0 or more", n.name, n.value))
@@ -187,6 +194,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.DropletLimit == 0 {
 		o.DropletLimit = DefaultDropletLimit
+	}
+	if o.ReservedIPLimit == 0 {
+		o.ReservedIPLimit = DefaultReservedIPLimit
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)

@@ -83,3 +83,12 @@ func (w *window) oldest(now time.Time) time.Time {
 
 // seconds rounds up, as Retry-After wants it.
 func seconds(d time.Duration) string { return strconv.Itoa(max(1, int(math.Ceil(d.Seconds())))) }
+
+// limiter returns the rate limit that counts the endpoint's calls.
+func (e endpoint) limiter() *limiter {
+	isKeyList := e.method == http.MethodGet && e.template == "/v2/account/keys"
+	if isKeyList && e.sim.options.RateLimitKeyLists > 0 {
+		return e.sim.keyLists
+	}
+	return e.sim.limiter
+}

@@ -25,8 +25,6 @@ func (s reservedIPv4API) routes(api register) {
 	api("GET", item+"/actions/{action_id}", s.getReservedIPAction)
 }
 
-const reservedIPLimit = 500
-
 // reservedIP is an IPv4 address that the account holds. It is shared by both
 // spellings of the API.
 type reservedIP struct {
@@ -94,7 +92,7 @@ func (s reservedIPv4API) createReservedIP(r *request) answer {
 	if findRegion(body.Region) == nil {
 		return unprocessable("The region you specified is invalid.")
 	}
-	if len(s.state.ReservedIPs) >= reservedIPLimit {
+	if len(s.state.ReservedIPs) >= s.options.ReservedIPLimit {
 		return unprocessable("You have reached your reserved IP limit.")
 	}
 	addr, err := nextReserved(s.prefix, &s.state.ReservedCursor, s.state.addressTaken)

@@ -24,6 +24,7 @@ type Sim struct {
 	mu sync.Mutex
 	account
 	limiter  *limiter
+	keyLists *limiter
 	calls    callCounts
 	timeline *timeline
 	assigns  []Assign
@@ -71,6 +72,7 @@ func New(o Options) (*Sim, error) {
 		log: o.Logger, guard: guard, ctx: ctx, cancel: cancel,
 		account:  account{options: o, prefix: x, state: kept, lagging: map[string]time.Time{}},
 		limiter:  newLimiter(o.RateLimitHour, o.RateLimitMinute),
+		keyLists: newLimiter(0, o.RateLimitKeyLists),
 		calls:    callCounts{},
 		lastApps: map[netip.AddrPort]*app{},
 		entry:    newEntry(o.EntryPorts, o.CutOnMove),

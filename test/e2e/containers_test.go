@@ -113,7 +113,13 @@ type containerSite struct {
 
 func newContainerSite(t *testing.T) *containerSite {
 	t.Helper()
-	s := &containerSite{laptop: newLaptopWith(t, func(o *dosim.Options) { o.WithdrawnImages = nil })}
+	return newContainerSiteWith(t, func(o *dosim.Options) { o.WithdrawnImages = nil })
+}
+
+// newContainerSiteWith is newContainerSite with changed options for the simulator.
+func newContainerSiteWith(t *testing.T, change func(*dosim.Options)) *containerSite {
+	t.Helper()
+	s := &containerSite{laptop: newLaptopWith(t, change)}
 	s.registry, s.ca = startHubRegistry(t, s.hub), startHubCA(t, s.hub, firstReservedIP, 90*24*time.Hour)
 	s.env, s.client = []string{"SSL_CERT_FILE=" + s.registry.certificate}, s.ca.client(firstReservedIP)
 	host := machine.HubAddress.String()

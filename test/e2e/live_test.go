@@ -13,6 +13,7 @@ import (
 
 	"github.com/digitalocean/godo"
 
+	"github.com/doproxy/doproxy/cloud/dosim"
 	"github.com/doproxy/doproxy/cloud/dosim/machine"
 )
 
@@ -28,7 +29,7 @@ func TestLiveRehearsal(t *testing.T) {
 		{"interrupt", "v2", ": joined", "incomplete", "| not checked | Launch"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			s := newContainerSite(t)
+			s := newContainerSiteWith(t, func(o *dosim.Options) { o.RateLimitKeyLists = dosim.KeyListsPerMinute })
 			s.addNeighbors()
 			before := s.account()
 			report, err := s.runLive(c.nextTag, c.interruptAt)

@@ -95,7 +95,7 @@ func (r *run) awaitTagCount(ctx context.Context, name string, want int) error {
 }
 
 func (r *run) probeRequest(size string) object {
-	return object{"name": r.probeName(), "region": r.region, "size": size, "image": "ubuntu-24-04-x64", "tags": []string{r.probeName()}}
+	return object{"name": r.probeName(), "region": r.region, "size": size, "image": "debian-13-x64", "tags": []string{r.probeName()}}
 }
 
 func (r *run) checkUnknownSize(ctx context.Context) error {
@@ -214,6 +214,7 @@ func (r *run) createProbe(ctx context.Context) error {
 	}
 	request := r.probeRequest(dropletSize)
 	request["ssh_keys"] = []int{key.ID} // or else DigitalOcean sends a root password by email
+	request["user_data"] = probeUserData
 	var body struct{ Droplet godo.Droplet }
 	err = r.account.call(ctx, http.MethodPost, "droplets", request, &body)
 	r.probe, r.probed = body.Droplet, time.Now()

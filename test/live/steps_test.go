@@ -25,6 +25,8 @@ func (r *run) checks() []check {
 		{assumption, "An invalid token gets 401", r.checkInvalidToken},
 		{assumption, "Responses have RateLimit headers, and allow at least 5,000 requests an hour", r.checkRateLimit},
 		{assumption, "A size's monthly price is 672 times its hourly price", r.checkPrice},
+		{assumption, "The account reports its droplet and reserved IP limits, which are at least 3", r.checkLimits},
+		{assumption, "The list of reserved IPv6 addresses is present and has a total, even if it is empty", r.checkIPv6List},
 		{assumption, "The region offers debian-13-x64", r.checkImage},
 		{assumption, "A tag can be created twice, and is listed without resources", r.checkEmptyTag},
 		{assumption, "A create with an unknown size gets 422", r.checkUnknownSize},
@@ -42,7 +44,9 @@ func (r *run) checks() []check {
 		{step, "Create a droplet outside the cluster", r.createProbe},
 		{assumption, "A new droplet can be read within 30 seconds", r.checkReadLag},
 		{assumption, "A new droplet is listed by its tag within a minute", r.checkListLag},
+		{assumption, "User data arrives encoded as UTF-8 twice", r.checkUserDataEncoding},
 		{assumption, "A deleted droplet gets 404", r.checkDelete},
+		{assumption, "More than 10 lists of SSH keys a minute get 429, while other requests succeed", r.checkKeyListLimit},
 
 		{step, "Deploy another image", r.deploy},
 		{promise, "No request fails during the deploy", noneLost},

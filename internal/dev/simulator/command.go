@@ -16,14 +16,15 @@ import (
 
 // settings are what the flags set.
 type settings struct {
-	sim       dosim.Options
-	limited   []string // TOKEN=SCOPE,SCOPE
-	behaviour []string // rules in JSON
-	listen    string
-	readyFile string
-	caFile    string
-	machines  string
-	verbose   bool
+	sim          dosim.Options
+	limited      []string // TOKEN=SCOPE,SCOPE
+	behaviour    []string // rules in JSON
+	listen       string
+	readyFile    string
+	caFile       string
+	machines     string
+	verbose      bool
+	isNewAccount bool
 }
 
 // limitTokens reads the values of --limited-token.
@@ -80,6 +81,9 @@ system containers with systemd, cloud-init and SSH, on a separate network.
 			if err := errors.Join(s.limitTokens(), s.parseBehaviours()); err != nil {
 				return err
 			}
+			if s.isNewAccount {
+				s.sim = s.sim.AsNewAccount()
+			}
 			level := slog.LevelWarn
 			if s.verbose {
 				level = slog.LevelInfo
@@ -120,6 +124,10 @@ system containers with systemd, cloud-init and SSH, on a separate network.
 	f.StringSliceVar(&s.sim.WithdrawnImages, "withdraw-image", nil,
 		"`slug` of an image to withdraw, as DigitalOcean has withdrawn debian-12-x64; repeatable")
 	f.IntVar(&s.sim.DropletLimit, "droplet-limit", dosim.DefaultDropletLimit, "the account's droplet limit")
+	f.BoolVar(&s.isNewAccount, "new-account", false, "start with the limits of a new account: 3 droplets and 3 reserved IPs")
+	c.MarkFlagsMutuallyExclusive("new-account", "droplet-limit")
+	f.IntVar(&s.sim.RateLimitKeyLists, "rate-limit-key-lists", dosim.KeyListsPerMinute,
+		"lists of SSH keys per minute; 0 counts them like other calls")
 	f.IntVar(&s.sim.RateLimitHour, "rate-limit-hour", 5000, "API calls per hour; 0 means unlimited")
 	f.IntVar(&s.sim.RateLimitMinute, "rate-limit-minute", 250, "API calls per minute; 0 means unlimited")
 	f.StringVar(&s.sim.StateFile, "state-file", "", "`file` that persists the state across restarts")
