@@ -14,6 +14,7 @@ import (
 	"github.com/digitalocean/godo"
 
 	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/internal/model/userdata"
 )
 
 // Create creates droplets in one call. A name that the answer lacks is missing from the
@@ -65,6 +66,7 @@ func (c *Client) createRequest(req cloud.CreateRequest) (*godo.DropletMultiCreat
 			return nil, &cloud.RefusedError{ID: "no_user_data", Message: err.Error()}
 		}
 	}
+	t.UserData, _ = userdata.Encode(t.UserData) // what has no ASCII form got a warning when its file was read
 	body := &godo.DropletMultiCreateRequest{
 		Names:      req.Names,
 		Region:     t.Region,

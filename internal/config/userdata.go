@@ -3,21 +3,17 @@ package config
 import (
 	"bytes"
 	"compress/gzip"
-	"encoding/base64"
 	"io"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/doproxy/doproxy/internal/model/userdata"
 )
 
 const (
-	// maxUserData is DigitalOcean's limit in bytes (API v2, POST /v2/droplets,
-	// "user_data"), which must be plain text.
-	maxUserData = 64 << 10
+	maxUserData = userdata.MaxSize
 	// maxUnpacked bounds what compressed user data may unpack to.
 	maxUnpacked = 16 << 20
-	// gzipPart is the head of a MIME message that cloud-init unpacks
-	// (cloudinit/user_data.py): it carries gzip as text.
-	gzipPart = "Content-Type: application/gzip\nMIME-Version: 1.0\nContent-Transfer-Encoding: base64\n\n"
 )
 
 // userData checks the user data that stands in the file or in the one that it
@@ -37,6 +33,7 @@ func (r *resolver) userData(key, subject, data string) string {
 		r.addf(key, "%sis %d bytes long: DigitalOcean accepts at most %d; compress it with gzip", subject, len(data), maxUserData)
 		return ""
 	}
+	_, arrivesIntact := userdata.Encode(data)
 	firstLine, _, _ := strings.Cut(data, "\n")
 	switch {
 	case strings.HasPrefix(data, "\ufeff"):
@@ -46,6 +43,8 @@ func (r *resolver) userData(key, subject, data string) string {
 	case strings.HasPrefix(data, "H4sI"):
 		r.warnf(key, "%sis base64-encoded gzip, which cloud-init ignores on DigitalOcean: use the gzip file itself (user_data_file), or "+
 			"tag the value with !!binary", subject)
+	case !arrivesIntact:
+		r.warnOfNonASCII(key, subject, data)
 	}
 	return data
 }
@@ -89,19 +88,18 @@ func (r *resolver) unpacked(key, subject, packed string) string {
 		r.addf(key, "%sunpacks to a MIME message of %d bytes: DigitalOcean accepts at most %d; compress its parts instead", subject, len(text),
 			maxUserData)
 	default:
-		return gzipPart + lines(base64.StdEncoding.EncodeToString([]byte(packed)))
+		r.warnOfNonASCII(key, subject, string(text))
+		return userdata.Message("application/gzip", packed)
 	}
 	return ""
 }
 
-// lines breaks base64 as MIME asks for (RFC 2045, 6.8).
-func lines(text string) string {
-	var b strings.Builder
-	for len(text) > 76 {
-		b.WriteString(text[:76] + "\n")
-		text = text[76:]
+// warnOfNonASCII names the first character of user data that will not arrive as it was written.
+func (r *resolver) warnOfNonASCII(key, subject, text string) {
+	if line, character := userdata.FindNonASCII(text); line > 0 {
+		r.warnf(key, "%shas %#U in line %d, which reaches the droplet garbled, so cloud-init may ignore all of it: use only ASCII, or "+
+			"a script or #cloud-config of at most 47 KiB", subject, character, line)
 	}
-	return b.String() + text + "\n"
 }
 
 // notPlain is the index of the first byte that is not of text, or -1.

@@ -96,3 +96,30 @@ func TestUserData(t *testing.T) {
 		}
 	}
 }
+
+func TestNonASCIIUserData(t *testing.T) {
+	const text, warning = "#cloud-config\n# web — production\n", "U+2014 '—' in line 2"
+	for name, test := range map[string]struct {
+		data  string
+		warns bool
+	}{
+		"a configuration":    {text, false},
+		"short gzip":         {compressed(t, text), false},
+		"too long to encode": {text + strings.Repeat("#\n", 30_000), true},
+		"long gzip":          {compressed(t, text+strings.Repeat("#\n", 40_000)), true},
+		"a MIME message":     {"MIME-Version: 1.0\nSubject: —\n", true},
+		"not for cloud-init": {"{\n\"a\": \"—\"}", true},
+	} {
+		const file = "name: web\ntemplate: {region: nyc3, size: s-1vcpu-1gb, image: debian-13-x64, user_data_file: data}\n"
+		d, err := parseDocument("/etc/doproxy/p.yml", []byte(file), testWorld(map[string]string{"data": test.data}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Join(d.Warnings, "\n"); strings.Contains(got, warning) != test.warns {
+			t.Errorf("%s: got the warnings %q, want %q in them: %t", name, got, warning, test.warns)
+		}
+		if got := d.Pools[0].Template.UserData; !test.warns && got != text {
+			t.Errorf("%s: got %q in the template, want %q", name, got, text)
+		}
+	}
+}

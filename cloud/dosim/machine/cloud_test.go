@@ -12,10 +12,12 @@ import (
 
 	"github.com/digitalocean/godo"
 
+	"github.com/doproxy/doproxy/cloud/digitalocean"
 	"github.com/doproxy/doproxy/cloud/dosim"
 	"github.com/doproxy/doproxy/cloud/dosim/machine"
 	"github.com/doproxy/doproxy/cloud/dosim/machine/machinetest"
 	"github.com/doproxy/doproxy/internal/testutil/need"
+	"github.com/doproxy/doproxy/inventory"
 )
 
 // A droplet is a machine from its creation to its end: user data, SSH key, addresses, actions, reserved IP and firewall.
@@ -44,11 +46,17 @@ func TestDropletIsMachine(t *testing.T) {
 	key, r, err := cloud.API.Keys.Create(ctx, &godo.KeyCreateRequest{Name: "laptop", PublicKey: string(public)})
 	must(r, err)
 
-	d, m := cloud.Create(&godo.DropletCreateRequest{
-		Name: "web-1", Region: "nyc3", Size: "s-1vcpu-1gb", Image: godo.DropletCreateImage{Slug: "debian-13-x64"},
-		SSHKeys:  []godo.DropletCreateSSHKey{{ID: key.ID}},
-		UserData: "#cloud-config\npackages: [nginx]\nruncmd:\n- echo made by cloud-init >/var/www/html/index.html\n",
+	// The user data is not ASCII, so it works only in the form in which doproxy sends it.
+	account, err := digitalocean.NewAccount(digitalocean.Options{
+		Token: digitalocean.StaticToken(dosim.DefaultToken), BaseURL: machine.CloudURL, Transport: cloud.HTTP.Transport,
 	})
+	must(nil, err)
+	created, err := account.CreateDroplet(ctx, "web-1", inventory.Template{
+		Region: "nyc3", Size: "s-1vcpu-1gb", Image: "debian-13-x64", SSHKeys: []string{key.Fingerprint},
+		UserData: "#cloud-config\n# web — production\npackages: [nginx]\nruncmd:\n- echo made by cloud-init — café >/var/www/html/index.html\n",
+	})
+	must(nil, err)
+	d, m := cloud.Await(int(created.ID))
 	public4, err := d.PublicIPv4()
 	if err != nil {
 		t.Fatal(err)
@@ -59,7 +67,7 @@ func TestDropletIsMachine(t *testing.T) {
 			t.Errorf("%s answers %q, want %q", address, got, want)
 		}
 	}
-	answers(public4, "made by cloud-init")
+	answers(public4, "made by cloud-init — café")
 	ssh := func(command string) string {
 		t.Helper()
 		return hub.Run("ssh", "-i", keyFile, "-o", "StrictHostKeyChecking=accept-new", "-o", "UserKnownHostsFile="+folder+"/hosts",
