@@ -33,13 +33,13 @@ func (c Class) String() string {
 // 250 a minute.
 const MinuteLimit = 250
 
-// reserve is the share of the account's calls, in percent, that each class must leave to
+// reserve is the share of the token's calls, in percent, that each class must leave to
 // the classes before it.
 var reserve = [classes]int{Failover: 0, Delete: 4, Create: 10, Poll: 20}
 
-// Budget counts the calls of an account, which other programs may use too, and divides
+// Budget counts the calls of a token, which all nodes use, and divides
 // them among the classes. Whoever calls the cloud spends from it; planners check it first.
-// The zero Budget is that of an account whose limit was never reported. Its methods are
+// The zero Budget is that of a token whose limit was never reported. Its methods are
 // safe for concurrent use.
 type Budget struct {
 	mu        sync.Mutex
@@ -91,7 +91,7 @@ func (b *Budget) ObserveLimit(limit, remaining int, reset, now time.Time) {
 	b.readings = append(b.readings, reading{now, remaining})
 }
 
-// sharedAllowance returns what all users of the account have left of perMinute calls. No response reports that, but the hour's remainder
+// sharedAllowance returns what all users of the token have left of perMinute calls. No response reports that, but the hour's remainder
 // falls with each call. The result is too high by the calls that expired from the hour meanwhile.
 func (b *Budget) sharedAllowance(perMinute int) Allowance {
 	a := Allowance{N: perMinute}
@@ -134,7 +134,8 @@ func (b *Budget) RestoreLimit(limit, remaining int, reset, now time.Time) {
 	b.setLimit(limit, remaining, reset, now)
 }
 
-// Hold stops all calls until a time, because the cloud refuses them until then.
+// Hold stops calls until a time, because the cloud has rejected one until then. The limit may be that of one endpoint, so a failover
+// still tries its call, and its planner waits only if its own calls are rejected.
 func (b *Budget) Hold(until time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -164,7 +165,7 @@ func (b *Budget) Allowances(now time.Time) (all Allowances) {
 			a.Until = timing.Later(a.Until, until)
 		}
 		a.N = min(a.N, hourly)
-		if now.Before(b.hold) {
+		if now.Before(b.hold) && c != Failover {
 			a = Allowance{Until: timing.Later(a.Until, b.hold)}
 		}
 		all[c] = a
@@ -181,7 +182,7 @@ const probeTimeout = 10 * time.Second
 // At reset the oldest call expires, and others follow. How many remain then is known only
 // from the answer to one more call, the probe. Until it is answered, a class that must leave
 // calls to others sends no second one. A class that leaves none does not wait when no calls
-// remain: the cloud refuses its calls if it must, and says until when; see Hold.
+// remain: the cloud refuses its calls if it must, and says until when.
 func (b *Budget) hourlyAllowance(c Class, now time.Time) (n int, until time.Time) {
 	left := max(0, b.remaining-b.limit*reserve[c]/100)
 	switch {

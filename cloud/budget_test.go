@@ -63,7 +63,7 @@ func TestAllowances(t *testing.T) {
 		{"the minute was used up, and the cloud says until when", func(b *Budget) {
 			b.ObserveLimit(5000, 0, after(hour), start)
 			b.Hold(after(29 * time.Second))
-		}, 10 * time.Second, [classes]int{}, [classes]time.Duration{29 * time.Second, 29 * time.Second, 29 * time.Second, 29 * time.Second}},
+		}, 10 * time.Second, [classes]int{Failover: 250}, [classes]time.Duration{0, 29 * time.Second, 29 * time.Second, 29 * time.Second}},
 		{"the minute was used up, and is over", func(b *Budget) {
 			b.ObserveLimit(5000, 0, after(hour), start)
 			b.Hold(after(29 * time.Second))
@@ -90,13 +90,13 @@ func TestAllowances(t *testing.T) {
 			[classes]int{Failover: 250}, [classes]time.Duration{0, time.Minute, time.Minute, time.Minute}},
 		{"plenty after the reset", func(b *Budget) { b.ObserveLimit(5000, 4000, after(time.Second), start) }, 2 * time.Second, [classes]int{250, 240, 225, 200}, [classes]time.Duration{}},
 		{"a limit of 0 is ignored", func(b *Budget) { b.ObserveLimit(0, 0, after(hour), start) }, 0, [classes]int{250, 240, 225, 200}, [classes]time.Duration{}},
-		{"a hold stops all", func(b *Budget) { b.Hold(after(7 * time.Second)) }, 0, [classes]int{},
-			[classes]time.Duration{7 * time.Second, 7 * time.Second, 7 * time.Second, 7 * time.Second}},
+		{"a hold stops all but a failover", func(b *Budget) { b.Hold(after(7 * time.Second)) }, 0, [classes]int{Failover: 250},
+			[classes]time.Duration{0, 7 * time.Second, 7 * time.Second, 7 * time.Second}},
 		{"a hold is over", func(b *Budget) { b.Hold(after(7 * time.Second)) }, 7 * time.Second, [classes]int{250, 240, 225, 200}, [classes]time.Duration{}},
-		{"a hold is never shortened", func(b *Budget) { b.Hold(after(7 * time.Second)); b.Hold(after(time.Second)) }, 2 * time.Second, [classes]int{},
-			[classes]time.Duration{7 * time.Second, 7 * time.Second, 7 * time.Second, 7 * time.Second}},
-		{"the later of hold and reset", func(b *Budget) { b.ObserveLimit(5000, 300, after(hour), start); b.Hold(after(7 * time.Second)) }, 0, [classes]int{},
-			[classes]time.Duration{7 * time.Second, 7 * time.Second, hour, hour}},
+		{"a hold is never shortened", func(b *Budget) { b.Hold(after(7 * time.Second)); b.Hold(after(time.Second)) }, 2 * time.Second, [classes]int{Failover: 250},
+			[classes]time.Duration{0, 7 * time.Second, 7 * time.Second, 7 * time.Second}},
+		{"the later of hold and reset", func(b *Budget) { b.ObserveLimit(5000, 300, after(hour), start); b.Hold(after(7 * time.Second)) }, 0, [classes]int{Failover: 250},
+			[classes]time.Duration{0, 7 * time.Second, hour, hour}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			var b Budget

@@ -13,7 +13,7 @@ import (
 )
 
 // TestBudget: each request is spent, each answer's word is taken in, and a 429
-// holds all calls back for as long as it says.
+// holds calls back for as long as it says.
 func TestBudget(t *testing.T) {
 	reset := time.Now().Add(20 * time.Minute).Truncate(time.Second)
 	throttled := false
@@ -52,14 +52,14 @@ func TestBudget(t *testing.T) {
 	if _, err := c.Sizes(t.Context()); err == nil {
 		t.Error("no error")
 	}
-	a := budget.Allowances(time.Now())[cloud.Failover]
+	a := budget.Allowances(time.Now())[cloud.Delete]
 	if wait := time.Until(a.Until); a.N != 0 || wait < 25*time.Second || wait > 31*time.Second {
 		t.Errorf("held back: %+v", a)
 	}
 }
 
-// TestMinuteIsUsedUp: DigitalOcean then reports that no call remains of the hour. A failover waits for what is left of the
-// minute, and nobody waits for the hour.
+// TestMinuteIsUsedUp: DigitalOcean then reports that no call remains of the hour. A failover may try its call, and the
+// others wait for what is left of the minute.
 func TestMinuteIsUsedUp(t *testing.T) {
 	sim := newSimulator(t, dosim.Options{RateLimitHour: 5000, RateLimitMinute: 3})
 	var budget cloud.Budget
@@ -76,7 +76,8 @@ func TestMinuteIsUsedUp(t *testing.T) {
 		t.Fatalf("the answers report %+v", l)
 	}
 	for class, a := range budget.Allowances(time.Now()) {
-		if wait := time.Until(a.Until); a.N != 0 || wait > time.Minute {
+		mayTry := cloud.Class(class) == cloud.Failover
+		if wait := time.Until(a.Until); (a.N > 0) != mayTry || wait > time.Minute {
 			t.Errorf("%s waits for %s: %+v", cloud.Class(class), wait, a)
 		}
 	}

@@ -118,7 +118,7 @@ var (
 	_ cloud.Templates   = (*Client)(nil)
 )
 
-// Limits is the account's request limit as the API last reported it.
+// Limits is the token's request limit as the API last reported it.
 type Limits struct {
 	Limit     int       // requests an hour
 	Remaining int       // what is left of Limit

@@ -22,8 +22,12 @@ func (t *throttleTransport) RoundTrip(req *http.Request) (*http.Response, error)
 	if req.Body != nil {
 		defer req.Body.Close() // each attempt sends a copy
 	}
+	hold := &t.until
+	if hasOwnLimit(req) { // it waits alone
+		hold = new(atomic.Pointer[time.Time])
+	}
 	for deadline := time.Now().Add(maxThrottled); ; {
-		if until := t.until.Load(); until != nil && time.Now().Before(*until) {
+		if until := hold.Load(); until != nil && time.Now().Before(*until) {
 			if err := t.wait(req.Context(), *until); err != nil {
 				return nil, err
 			}
@@ -45,6 +49,6 @@ func (t *throttleTransport) RoundTrip(req *http.Request) (*http.Response, error)
 			return resp, nil
 		}
 		resp.Body.Close()
-		t.until.Store(&until)
+		hold.Store(&until)
 	}
 }

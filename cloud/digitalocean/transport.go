@@ -51,7 +51,9 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		t.reportRequest(req, 0, began)
 		return nil, err // an error of the connection does not contain the request's header
 	}
-	t.recordLimits(resp)
+	if !hasOwnLimit(req) {
+		t.recordLimits(resp)
+	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer+1))
 	resp.Body.Close()
 	t.reportRequest(req, resp.StatusCode, began)
@@ -110,6 +112,12 @@ var credential = regexp.MustCompile(`(?i)\b(?:(?:bearer|basic)[ :]+[a-z0-9._~+/-
 // or is another one.
 func hideCredentials(text, token string) string {
 	return credential.ReplaceAllLiteralString(strings.ReplaceAll(text, token, hidden), hidden)
+}
+
+// hasOwnLimit reports whether a request's 429 and rate limit headers say nothing about other requests. SSH keys can be listed 10 times a
+// minute, independently of the token's limits. Source: DigitalOcean API v2, "Rate limit".
+func hasOwnLimit(req *http.Request) bool {
+	return req.Method == http.MethodGet && strings.HasSuffix(req.URL.Path, "/v2/account/keys")
 }
 
 // recordLimits records what an answer reports about the request limit.

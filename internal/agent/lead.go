@@ -128,7 +128,8 @@ func (a *agent) lead(ctx context.Context, term election.Term) error {
 	if r := state.Report; r != nil {
 		a.budget.RestoreLimit(r.Usage.APILimit, r.Usage.APIRemaining, r.Usage.APIReset, time.Now())
 	}
-	creator := containerCloud{firewalledCloud{defaultKeyCloud{cloud, a.mirror, a.logger}, a.mirror, state.Meta.UID}, a.mirror, a.secrets}
+	keyed := defaultKeyCloud{cloud, newKeyCache(cloud), a.mirror, a.logger}
+	creator := containerCloud{firewalledCloud{keyed, a.mirror, state.Meta.UID}, a.mirror, a.secrets}
 	pools := fleet.Options{
 		Keys: a.keys, UID: state.Meta.UID, Batches: cloud, KeptTags: cloud, Sizes: cloud, SSHKeys: cloud,
 		Cloud:    releasetag.Cloud{Droplets: creator, UID: state.Meta.UID},

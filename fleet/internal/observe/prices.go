@@ -72,8 +72,7 @@ func (f *Facts) StartSSHKeys(now time.Time) { f.api.SSHKeys.InFlight, f.api.SSHK
 // EndSSHKeys records the IDs of the account's SSH keys by fingerprint. It retains the map.
 func (f *Facts) EndSSHKeys(a control.Answer[map[string]string]) {
 	f.api.SSHKeys.InFlight = false
-	if a.Err != nil {
-		f.recordThrottling(a.Err, a.Ended)
+	if a.Err != nil { // this list has its own rate limit, so its 429 delays no other call
 		return
 	}
 	f.SSHKeys = a.Value
