@@ -82,7 +82,8 @@ func (a *answer) separated(s *inventory.State, p *inventory.Pool) (all []invento
 			}
 		}
 		c := newCondition(EventTemplateUnreachable, p, p.Template.FieldOf(i, "template.vpc"), message)
-		c.Fix = fmt.Sprintf("set template.vpc to %s with `doproxy apply`, or to %s if the two VPCs are peered", near[0].ID, next.ID)
+		c.Fix = fmt.Sprintf("set template.vpc to %s with `doproxy apply`, or to %s if the two VPCs are peered. After a new peering, %s",
+			near[0].ID, next.ID, conflict.RoutesFix)
 		all = append(all, c)
 	}
 	return all

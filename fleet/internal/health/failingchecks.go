@@ -8,6 +8,7 @@ import (
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
 	"github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/model/conflict"
 	"github.com/doproxy/doproxy/internal/model/healthcheck"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -47,10 +48,15 @@ func ReportFailingChecks(p *draft.Pool) {
 	if p.Notes.WaitUntil(p.View.RecordedTime(first.Since).Add(grace)) {
 		return
 	}
+	fix := checkFix(p.Record(), result)
+	if healthcheck.IsConnectError(result) && conflict.NeedsPeering(p.View.State, &p.Record().PoolSpec, first) {
+		fix = fmt.Sprintf("the load balancers may have no route to the VPC in %s: once it is peered, %s. Otherwise, %s",
+			first.Region, conflict.RoutesFix, fix)
+	}
 	backend := p.Record().BackendOf(first).WithDefaults()
 	p.Notes.AddCondition("check failing "+p.Name(), condition.PoolCheckFailing, p.Name(), "", fmt.Sprintf(
 		"pool %s: new droplet %s fails its health check: %s", p.Name(), first.Name,
-		healthcheck.Describe(result, cmp.Or(backend.HealthPort, backend.Port)))).Fix = checkFix(p.Record(), result)
+		healthcheck.Describe(result, cmp.Or(backend.HealthPort, backend.Port)))).Fix = fix
 }
 
 // checkFix returns what to look at when a pool's new droplets fail their health check with a result.

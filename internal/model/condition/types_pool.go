@@ -176,8 +176,9 @@ var poolTypes = []Entry{
 	},
 	{
 		Type: TemplateUnpeered, Kind: Condition, Severity: Warning,
-		Meaning:    "New droplets are in a region without load balancers, and their VPC is not known to be peered.",
-		Fix:        "Use the load balancers' region, or peer the VPCs and set backend.remote_address to private.",
+		Meaning: "New droplets are in a region without load balancers, and their VPC is not known to be peered.",
+		Fix: "Use the load balancers' region. Or peer the VPCs, set backend.remote_address to private, and run " +
+			"systemctl restart systemd-networkd on each load balancer, one at a time.",
 		Parameters: []string{ParameterField},
 		Family:     Creation,
 		Paging:     Paging{Never: true}, // the VPCs may be peered after all

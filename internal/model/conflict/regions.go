@@ -9,6 +9,10 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
+// RoutesFix gives running load balancers the routes of a new peering, which a droplet gets only when its network service starts.
+// Source: docs.digitalocean.com/products/networking/vpc/how-to/update-peering-routes.
+const RoutesFix = "run `systemctl restart systemd-networkd` on each load balancer, one at a time"
+
 // Unreachable is a region of a pool to whose private addresses no load balancer has a route.
 type Unreachable struct {
 	Field        string // that names the region
@@ -40,10 +44,18 @@ func FindUnreachable(st *inventory.State, p *inventory.PoolSpec) (all []Unreacha
 		all = append(all, Unreachable{
 			Field:   field,
 			Problem: fmt.Sprintf("%s is unreachable from the load balancers in %s without VPC peering", v.Region, strings.Join(near, ", ")),
-			Fix:     fmt.Sprintf("set %s to %s, or peer the VPCs and set backend.remote_address to private", field, near[0]),
+			Fix:     fmt.Sprintf("set %s to %s; or peer the VPCs, set backend.remote_address to private, and %s", field, near[0], RoutesFix),
 		})
 	}
 	return all
+}
+
+// NeedsPeering reports whether a load balancer reaches a droplet only through a peering that no droplet of its pool has shown to work.
+func NeedsPeering(st *inventory.State, p *inventory.PoolSpec, d *inventory.Droplet) bool {
+	if p.Backend.UsesPublicAddresses() || isServingIn(st, p.Name, d.Region) {
+		return false
+	}
+	return slices.ContainsFunc(balancerRegions(st), d.IsRemote)
 }
 
 // balancerRegions returns the sorted regions of the load balancers, or none if one of them is unknown.
