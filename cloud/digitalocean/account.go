@@ -51,10 +51,8 @@ func (a *Account) CurrentImages(ctx context.Context, distribution, region string
 // DropletQuota returns how many droplets the account has, and how many it may have. The limit is 0 if it is unknown, as it is to a token
 // without the scope account:read.
 func (a *Account) DropletQuota(ctx context.Context) (used, limit int, err error) {
-	account, _, err := a.c.api.Account.Get(ctx)
-	if err = translate(err, false, "getting the account's droplet limit"); IsRefused(err, http.StatusForbidden) {
-		return 0, 0, nil
-	} else if err != nil || account == nil {
+	account, err := a.limits(ctx)
+	if account == nil {
 		return 0, 0, err
 	}
 	_, resp, err := entries[droplet](a.c, "v2/droplets", "droplets", nil)(ctx, &godo.ListOptions{Page: 1, PerPage: 1})
@@ -62,6 +60,24 @@ func (a *Account) DropletQuota(ctx context.Context) (used, limit int, err error)
 		return 0, 0, translate(err, false, "counting droplets")
 	}
 	return resp.Meta.Total, account.DropletLimit, nil
+}
+
+// ReservedIPLimit returns how many reserved IPv4 addresses the account may have, or 0 if that is unknown.
+func (a *Account) ReservedIPLimit(ctx context.Context) (int, error) {
+	account, err := a.limits(ctx)
+	if account == nil {
+		return 0, err
+	}
+	return account.FloatingIPLimit, nil
+}
+
+// limits returns nil without an error if the token may not read them.
+func (a *Account) limits(ctx context.Context) (*godo.Account, error) {
+	account, _, err := a.c.api.Account.Get(ctx)
+	if err = translate(err, false, "getting the account's limits"); IsRefused(err, http.StatusForbidden) {
+		return nil, nil
+	}
+	return account, err
 }
 
 // Tagged returns every droplet with a tag, or an error. It may lag behind CreateDroplet and DeleteDroplet.
@@ -199,6 +215,11 @@ func (a *Account) DeleteSSHKey(ctx context.Context, fingerprint string) error {
 // ReservedIPs returns the account's reserved IPs.
 func (a *Account) ReservedIPs(ctx context.Context) ([]cloud.ReservedIP, error) {
 	return a.c.ReservedIPs(ctx)
+}
+
+// ReservedIPv4s is ReservedIPs without the request for IPv6 addresses.
+func (a *Account) ReservedIPv4s(ctx context.Context) ([]cloud.ReservedIP, error) {
+	return a.c.reservedIPv4s(ctx)
 }
 
 // Reserve reserves an IPv4 address and assigns it to a droplet, which must be active. A droplet that has one is refused, so that an

@@ -2,7 +2,6 @@ package digitalocean
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -86,18 +85,28 @@ func readPage[T any](d *json.Decoder, member string) (all []entry[T], meta *godo
 	if err == nil {
 		_, err = d.Token() // fails if the answer was cut off
 	}
-	if err == nil && all == nil {
+	if err == nil && all == nil && !mayOmitList(member, meta) {
 		err = errNoList(member)
 	}
 	return all, meta, err
 }
 
+// mayOmitList reports whether a missing or null list is an empty one. The API's description does not require the list of reserved IPv6
+// addresses, which is empty in most accounts.
+func mayOmitList(member string, meta *godo.Meta) bool {
+	return member == "reserved_ipv6s" && meta != nil && meta.Total == 0
+}
+
 func errNoList(member string) error { return fmt.Errorf("the response has no list of %s", member) }
 
-// readEntries reads the list that comes next.
+// readEntries reads the list that comes next. It returns nil for null.
 func readEntries[T any](d *json.Decoder, member string) ([]entry[T], error) {
-	if begin, err := d.Token(); begin != json.Delim('[') {
-		return nil, cmp.Or(err, errNoList(member))
+	begin, err := d.Token()
+	if begin == nil {
+		return nil, err
+	}
+	if begin != json.Delim('[') {
+		return nil, errNoList(member)
 	}
 	all := []entry[T]{}
 	for d.More() {
@@ -109,7 +118,7 @@ func readEntries[T any](d *json.Decoder, member string) ([]entry[T], error) {
 		e.err = plainError(err)
 		all = append(all, e)
 	}
-	_, err := d.Token()
+	_, err = d.Token()
 	return all, err
 }
 

@@ -15,26 +15,41 @@ import (
 // ReservedIPs returns the account's addresses, IPv4 before IPv6. A 404 for reserved IPv6
 // addresses means that the API does not have them, and is no error.
 func (c *Client) ReservedIPs(ctx context.Context) ([]cloud.ReservedIP, error) {
-	address := func(e *entry[reservedIP]) string { return e.value.IP }
-	v4, err := listAll(ctx, "reserved IPs", false, entries[reservedIP](c, "v2/reserved_ips", "reserved_ips", nil), address)
+	v4, err := c.reservedIPv4s(ctx)
 	if err != nil {
 		return nil, err
 	}
-	v6, err := listAll(ctx, "reserved IPv6 addresses", true, entries[reservedIP](c, "v2/reserved_ipv6", "reserved_ipv6s", nil), address)
+	v6, err := listReserved(ctx, "reserved IPv6 addresses", true, entries[reservedIP](c, "v2/reserved_ipv6", "reserved_ipv6s", nil))
 	if err != nil && !errors.Is(err, cloud.ErrNotFound) {
 		return nil, err
 	}
-	all := make([]cloud.ReservedIP, 0, len(v4)+len(v6))
+
+	all := slices.Concat(v4, v6)
 	listed := map[netip.Addr]bool{}
-	for _, e := range slices.Concat(v4, v6) {
-		r, err := e.value.toCloud(e.err)
-		if err != nil {
-			return nil, fmt.Errorf("listing reserved IPs: %w", err)
-		}
-		all, listed[r.Address] = append(all, r), true
+	for _, r := range all {
+		listed[r.Address] = true
 		c.newAddresses.add(r.Address)
 	}
 	c.newAddresses.observeList(listed)
+	return all, nil
+}
+
+func (c *Client) reservedIPv4s(ctx context.Context) ([]cloud.ReservedIP, error) {
+	return listReserved(ctx, "reserved IPs", false, entries[reservedIP](c, "v2/reserved_ips", "reserved_ips", nil))
+}
+
+// listReserved is listAll for the addresses of one family.
+func listReserved(ctx context.Context, what string, byID bool, read pager[entry[reservedIP]]) ([]cloud.ReservedIP, error) {
+	listed, err := listAll(ctx, what, byID, read, func(e *entry[reservedIP]) string { return e.value.IP })
+	if err != nil {
+		return nil, err
+	}
+	all := make([]cloud.ReservedIP, len(listed))
+	for i, e := range listed {
+		if all[i], err = e.value.toCloud(e.err); err != nil {
+			return nil, fmt.Errorf("listing reserved IPs: %w", err)
+		}
+	}
 	return all, nil
 }
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/digitalocean/godo"
+
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -37,4 +39,18 @@ func (c *Client) Sizes(ctx context.Context) (inventory.Sizes, error) {
 	}
 	all.Regions = lists.Set(all.Regions)
 	return all, nil
+}
+
+// MonthlyPrices returns what a droplet of each size costs if it runs for a month. Sizes differ in how many hours of it are billed.
+func (a *Account) MonthlyPrices(ctx context.Context) (map[string]inventory.MicroDollars, error) {
+	const longestMonth = 31 * 24
+
+	sizes, err := listAll(ctx, "sizes", false, a.c.api.Sizes.List, func(s *godo.Size) string { return s.Slug })
+	prices := make(map[string]inventory.MicroDollars, len(sizes))
+	for _, s := range sizes {
+		if s.PriceMonthly > 0 && s.PriceMonthly <= longestMonth*maxPrice {
+			prices[s.Slug] = inventory.DollarsOf(s.PriceMonthly)
+		}
+	}
+	return prices, err
 }

@@ -80,8 +80,8 @@ func (c *Console) Folder(cluster string) (string, error) {
 }
 
 // Cost formats an hourly price and its monthly equivalent.
-func Cost(hourly inventory.MicroDollars) string {
-	return fmt.Sprintf("%s an hour, about %s a month", view.Money(int64(hourly)), view.Monthly(int64(hourly)))
+func Cost(hourly, monthly inventory.MicroDollars) string {
+	return fmt.Sprintf("%s an hour, about %s a month", view.Money(int64(hourly)), view.RoundedMoney(int64(monthly)))
 }
 
 // Call runs a client command in-process with -o json and returns its output.

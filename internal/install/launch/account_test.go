@@ -137,7 +137,7 @@ func TestDropletLimit(t *testing.T) {
 		limited: scopesWithout("account:read"),
 	}})
 	file := w.file(poolOf("debian-13-x64"))
-	w.refuses(cli.ExitRefused, []string{"--dry-run", file}, "needs 5", "limit is 4", fix)
+	w.refuses(cli.ExitRefused, []string{"--dry-run", file}, "needs 5", "limit is 4", "droplet limit of at least 6")
 
 	w.token = limited
 	w.shell.pools = []*doproxyv1.Pool{{Name: "pools/web", Desired: new(int32(2)), Serving: 1, CreateBackoff: &doproxyv1.CreateBackoff{

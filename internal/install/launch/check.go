@@ -82,7 +82,7 @@ func (pl *planner) checkPlan(ctx context.Context, q *request, p *plan, s *observ
 		}
 		pl.warnOfUnreachablePools(ctx)
 	}
-	return pl.checkDropletLimit(ctx, len(p.create)-len(p.twins)-len(p.lost), pooled)
+	return pl.checkLimits(ctx, p, s, pooled)
 }
 
 // replaceWithdrawnImage switches to another image if DigitalOcean no longer offers the recorded one.
@@ -143,27 +143,6 @@ func (pl *planner) checkPoolTemplates(ctx context.Context) error {
 		return &cli.Failure{Op: op, Err: errors.Join(errs...), Exit: cli.ExitRefused}
 	}
 	return nil
-}
-
-// checkDropletLimit rejects a plan that exceeds the account's droplet limit. It warns if the token may not read that.
-func (pl *planner) checkDropletLimit(ctx context.Context, machines, pooled int) error {
-	used, limit, err := pl.account.DropletQuota(ctx)
-	if err != nil || used+machines+pooled <= limit {
-		return err
-	}
-	needs := fmt.Sprintf("the launch needs %s (%s, %d for pools)",
-		counted(machines+pooled, "more droplet"), counted(machines, "load balancer"), pooled)
-	if limit == 0 {
-		pl.console.Warnf("%s, and the account's droplet limit could not be checked: use a token with the scope account:read, or look up "+
-			"the limit at DigitalOcean. A new account may allow only 3", needs)
-		return nil
-	}
-
-	fix := []string{cloud.DropletLimitFix}
-	if pl.isNew && used+1+pooled <= limit {
-		fix = append(fix, "or try it with one load balancer, without failover: --nodes 1")
-	}
-	return refused(fmt.Sprintf("%s; the account has %d, and its droplet limit is %d", needs, used, limit), fix...)
 }
 
 // checkIdentity rejects a launch that would take another cluster's resources for its own.

@@ -24,3 +24,14 @@ func TestCostIncludesPools(t *testing.T) {
 		}
 	}
 }
+
+func TestSizeWithoutMonthlyCap(t *testing.T) {
+	w := newWorld(t, dosim.Options{})
+	w.fault(dosim.Fault{Kind: dosim.FaultEdit, Path: "/v2/sizes", Set: map[string]any{"sizes.*.price_hourly": 0.0348, "sizes.*.price_monthly": 25.89}})
+	got, _ := w.must("--dry-run", w.file(poolOf("debian-13-x64")))
+	for _, want := range []string{"about $78 a month", "about $129 a month"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("got %s, want %q in it", got, want)
+		}
+	}
+}

@@ -59,6 +59,7 @@ func failure(err error) *cli.Failure {
 		f.Exit = cli.ExitRefused
 	case errors.Is(err, cloud.ErrThrottled), errors.Is(err, cloud.ErrAmbiguous):
 		f.Exit = cli.ExitUnavailable
+		f.Fix = append(f.Fix, "check this machine's connection and https://status.digitalocean.com, and retry")
 	}
 	return f
 }

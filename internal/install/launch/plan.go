@@ -62,7 +62,8 @@ type observed struct {
 	firewalls []cloudaccess.Firewall
 	reserved  []cloud.ReservedIP
 	sizes     inventory.Sizes
-	tags      map[string]int // how many resources have each
+	monthly   map[string]inventory.MicroDollars // the sizes' prices, as far as they are known
+	tags      map[string]int                    // how many resources have each
 }
 
 // plan is what a launch does at DigitalOcean.
@@ -97,6 +98,7 @@ type plan struct {
 	isPriced      bool
 	// leastPooled and mostPooled bound what the pools of a new cluster cost an hour. They differ with variants, and zero is unknown.
 	leastPooled, mostPooled inventory.MicroDollars
+	monthly                 monthlyCost
 }
 
 // makePlan compares what is wanted with what is there.
@@ -141,6 +143,7 @@ func makePlan(w *spec, r *record, s *observed) (*plan, error) {
 	if w.isNew {
 		p.leastPooled, p.mostPooled = w.pricePools(s.sizes)
 	}
+	p.monthly = p.priceMonth(w, s, nodes)
 	return p, nil
 }
 

@@ -174,7 +174,7 @@ func (pl *planner) confirmPlan(ctx context.Context, q *request) (*plan, error) {
 
 // planLaunch decides what to do, and rejects what would fail. It changes nothing.
 func (pl *planner) planLaunch(ctx context.Context, q *request) (*plan, error) {
-	s, err := pl.account.look(ctx)
+	s, err := pl.observe(ctx)
 	if err != nil {
 		return nil, err
 	}

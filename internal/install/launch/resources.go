@@ -14,6 +14,7 @@ import (
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/internal/remote/cloudaccess"
 	"github.com/doproxy/doproxy/internal/remote/provision"
+	"github.com/doproxy/doproxy/inventory"
 )
 
 // cloudAccount is what launch needs from the cloud.
@@ -26,6 +27,9 @@ type cloudAccount interface {
 	cloud.Projects
 	cloudaccess.Firewalls
 	cloudaccess.Keys
+	ReservedIPv4s(ctx context.Context) ([]cloud.ReservedIP, error)
+	ReservedIPLimit(ctx context.Context) (int, error)
+	MonthlyPrices(ctx context.Context) (map[string]inventory.MicroDollars, error)
 }
 
 // resources manages what the cluster has in the account, and keeps the record in step with it.
@@ -36,23 +40,23 @@ type resources struct {
 	creating sync.Mutex // held during the create of a droplet
 }
 
-// look asks the account what it has.
+// look asks the account what it has. Of its reserved IPs, it lists only those of IPv4.
 func (a *resources) look(ctx context.Context) (*observed, error) {
 	s := &observed{}
 	var err error
-	if s.tagged, err = a.machines(ctx); err != nil {
+	if s.tagged, err = reread(ctx, a.timing, a.machines); err != nil {
 		return nil, err
 	}
 	if s.firewalls, err = a.Firewalls(ctx); err != nil {
 		return nil, err
 	}
-	if s.reserved, err = a.ReservedIPs(ctx); err != nil {
+	if s.reserved, err = a.ReservedIPv4s(ctx); err != nil {
 		return nil, err
 	}
 	if s.tags, err = a.Tags(ctx); err != nil {
 		return nil, err
 	}
-	s.sizes, err = a.Sizes(ctx)
+	s.sizes, err = reread(ctx, a.timing, a.Sizes)
 	return s, err
 }
 
@@ -137,7 +141,7 @@ func (a *resources) reserveIP(ctx context.Context, founder int64) error {
 
 // heldBy returns the reserved IPv4 that a droplet has, if any.
 func (a *resources) heldBy(ctx context.Context, droplet int64) (netip.Addr, error) {
-	all, err := a.ReservedIPs(ctx)
+	all, err := a.ReservedIPv4s(ctx)
 	if err != nil {
 		return netip.Addr{}, err
 	}
@@ -147,4 +151,21 @@ func (a *resources) heldBy(ctx context.Context, droplet int64) (netip.Addr, erro
 		}
 	}
 	return netip.Addr{}, nil
+}
+
+// releaseIP releases a reserved IPv4 address. The outcome is unknown while it is still listed, because an address can need a second delete.
+func (a *resources) releaseIP(ctx context.Context, address netip.Addr) error {
+	err := a.Release(ctx, address)
+	if _, isBusy := errors.AsType[*cloud.BusyError](err); err != nil && !isBusy {
+		return err
+	}
+	if exists, err := a.hasIP(ctx, address); !exists {
+		return err
+	}
+	return fmt.Errorf("releasing reserved IP %s: %w: the account still lists it", address, cloud.ErrAmbiguous)
+}
+
+func (a *resources) hasIP(ctx context.Context, address netip.Addr) (bool, error) {
+	all, err := a.ReservedIPv4s(ctx)
+	return slices.ContainsFunc(all, func(ip cloud.ReservedIP) bool { return ip.Address == address }), err
 }

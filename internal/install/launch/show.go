@@ -79,12 +79,13 @@ func (pl *planner) showPlan(p *plan) {
 	case !p.isPriced:
 		pl.console.Printf("The price of %s is not known.\n", t.Size)
 	case p.before > 0 && p.after != p.before:
-		pl.console.Printf("The load balancers cost %s (previously %s).\n", cli.Cost(p.after), cli.Cost(p.before))
+		pl.console.Printf("The load balancers cost %s (previously %s).\n",
+			cli.Cost(p.after, p.monthly.after), cli.Cost(p.before, p.monthly.before))
 	case p.after != p.before:
-		pl.console.Printf("The load balancers cost %s.\n", cli.Cost(p.after))
+		pl.console.Printf("The load balancers cost %s.\n", cli.Cost(p.after, p.monthly.after))
 	}
 	if n := pl.wantedDroplets(); n > 0 && pl.folder.read().UID == "" {
-		total := cli.Cost(p.after + p.mostPooled)
+		total := cli.Cost(p.after+p.mostPooled, p.monthly.after+p.monthly.mostPooled)
 		if !p.isPriced || p.mostPooled == 0 {
 			total = "not known"
 		} else if p.leastPooled < p.mostPooled {

@@ -28,13 +28,15 @@ func (y yes) Read(p []byte) (int, error) {
 // TestTutorialTranscript records the tutorial's first and last command. Package test/transcript has those in between.
 // The machines are models without an agent, so the rows "replacement" and "store" differ from those of a real cluster.
 func TestTutorialTranscript(t *testing.T) {
-	w := newWorld(t, dosim.Options{})
+	w := newWorld(t, dosim.Options{}.AsNewAccount())
 	server := httptest.NewServer(registrysim.New(80))
 	defer server.Close()
 	w.registry = server.Listener.Addr().String()
 
 	steps := terminaltest.Steps(t, "../../../docs/tutorial.md", "")
 	file := w.file(strings.Replace(steps[0].YAML, "nginx", `"`+w.registry+`/nginx"`, 1))
+	w.raiseDropletLimit(file)
+
 	var transcript strings.Builder
 	for _, step := range steps {
 		args := strings.Fields(strings.Replace(step.Command, "web.yml", file+" --program /bin/true", 1))

@@ -206,11 +206,9 @@ type part struct {
 // partsOf returns the parts in the order of their removal. Tags come last, since a later run finds the rest by them.
 func (u *undoer) partsOf(ctx context.Context, r *remains) (parts []part) {
 	for _, address := range r.addresses {
-		release := func() error { return u.account.Release(ctx, address) }
-		parts = append(parts, part{"reserved IP", address.String(), release, func() (bool, error) {
-			all, err := u.account.ReservedIPs(ctx)
-			return slices.ContainsFunc(all, func(ip cloud.ReservedIP) bool { return ip.Address == address }), err
-		}})
+		release := func() error { return u.account.releaseIP(ctx, address) }
+		isListed := func() (bool, error) { return u.account.hasIP(ctx, address) }
+		parts = append(parts, part{"reserved IP", address.String(), release, isListed})
 	}
 	for _, f := range r.firewalls() {
 		parts = append(parts, part{"firewall", f.Name, func() error { return u.account.DeleteFirewall(ctx, f.ID) }, func() (bool, error) {

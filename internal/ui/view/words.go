@@ -65,12 +65,15 @@ func Money(micros int64) string {
 	return text[:len(text)-2] + strings.TrimRight(text[len(text)-2:], "0")
 }
 
-// monthHours are the most that DigitalOcean bills in a month: a size's monthly price is that many times its hourly one.
-const monthHours = 672
+// MonthHours are the most that DigitalOcean bills in a month for a size with a monthly cap.
+const MonthHours = 672
 
 // Monthly writes what an amount an hour comes to in a month.
-func Monthly(hourlyMicros int64) string {
-	amount, decimals := inventory.MicroDollars(hourlyMicros*monthHours).Dollars(), 2
+func Monthly(hourlyMicros int64) string { return RoundedMoney(hourlyMicros * MonthHours) }
+
+// RoundedMoney writes millionths of a US dollar, from $10 on without cents.
+func RoundedMoney(micros int64) string {
+	amount, decimals := inventory.MicroDollars(micros).Dollars(), 2
 	if amount >= 10 {
 		decimals = 0
 	}

@@ -1,0 +1,71 @@
+package launch
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/doproxy/doproxy/cloud/dosim"
+	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/container/registry/registrysim"
+)
+
+func (w *world) setLimits(l dosim.Limits) {
+	w.t.Helper()
+	if err := w.sim.SetLimits(w.t.Context(), l); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// raiseDropletLimit meets a new account's limit with the tutorial's file, and raises it as launch says.
+func (w *world) raiseDropletLimit(file string) {
+	w.t.Helper()
+	w.refuses(cli.ExitRefused, []string{"--yes", file}, "droplet limit is 3", "droplet limit of at least 7")
+	w.setLimits(dosim.Limits{Droplets: 7})
+}
+
+func TestRoomForDeploy(t *testing.T) {
+	w := newWorld(t, dosim.Options{})
+	server := httptest.NewServer(registrysim.New(80))
+	defer server.Close()
+	w.registry = server.Listener.Addr().String()
+	template := "template: {container: {image: '" + w.registry + "/nginx'}}"
+	web := "{name: web, min: 2, " + template + "}"
+
+	for name, test := range map[string]struct {
+		pools, nodes string
+		limit        int
+		want         string // the limit to ask for
+	}{
+		"one load balancer": {web, "1", 3, "5"},
+		"a full account":    {web, "3", 5, "7"},
+		"enough room":       {web, "3", 7, ""},
+		"no surge":          {"{name: web, min: 2, rollout: {max_surge: 0, max_unavailable: 1}, " + template + "}", "3", 5, ""},
+		"a large surge":     {"{name: web, min: 2, rollout: {max_surge: 9}, " + template + "}", "3", 5, "7"},
+		"a linked pool":     {web + ", {name: jobs, min: 1, worker: true, template: {container: {from: web}}}", "3", 6, "9"},
+		"a separate pool":   {web + ", {name: jobs, min: 1, worker: true, " + template + "}", "3", 6, "8"},
+	} {
+		w.setLimits(dosim.Limits{Droplets: test.limit})
+		_, errs := w.must("--dry-run", "--nodes", test.nodes, w.file("pools: ["+test.pools+"]"))
+		_, rest, _ := strings.Cut(errs, "droplet limit of at least ")
+		if got, _, _ := strings.Cut(rest, " "); got != test.want {
+			t.Errorf("%s: got the limit %q, want %q:\n%s", name, got, test.want, errs)
+		}
+	}
+}
+
+func TestReservedIPLimit(t *testing.T) {
+	w := newWorld(t, dosim.Options{}.AsNewAccount())
+	for range 3 {
+		w.call(http.MethodPost, "reserved_ips", map[string]string{"region": "nyc3"})
+	}
+	const fix = "reserved IP limit of at least 4"
+	w.refuses(cli.ExitRefused, []string{"--yes", w.file(poolOf("debian-13-x64"))}, fix, "droplet limit of at least 6")
+	w.refuses(cli.ExitRefused, []string{"--yes", "--region", "nyc3", w.file("")}, fix, "ingress.reserved_ips")
+	w.must("--dry-run", "--region", "nyc3", w.file("ingress: {reserved_ips: ["+w.account()["reserved_ips"][0]+"]}"))
+
+	w.setLimits(dosim.Limits{ReservedIPs: 4})
+	w.must("--yes", "--region", "nyc3", "--nodes", "1", w.file(""))
+	w.must("--yes", "--nodes", "3") // it has its address
+}
