@@ -1138,8 +1138,8 @@ type Template struct {
 	Region string `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
 	// Slug from `doctl compute size list`. Required unless every variant sets it.
 	Size string `protobuf:"bytes,2,opt,name=size,proto3" json:"size,omitempty"`
-	// Slug from `doctl compute image list`, or a private image's numeric ID. Required unless every
-	// variant sets it.
+	// Slug from `doctl compute image list-distribution`, or a private image's numeric ID. Required
+	// unless every variant sets it.
 	Image string `protobuf:"bytes,3,opt,name=image,proto3" json:"image,omitempty"`
 	// IDs or fingerprints from `doctl compute ssh-key list`.
 	SshKeys []string `protobuf:"bytes,4,rep,name=ssh_keys,json=sshKeys,proto3" json:"ssh_keys,omitempty"`
