@@ -129,12 +129,11 @@ func TestTutorial(t *testing.T) {
 	o.Env = map[string]string{"XDG_STATE_HOME": t.TempDir()}
 	o.Launched, o.LaunchName = true, "doproxy"
 	agenttest.Run(t, o, func(c *agenttest.Cluster) {
-		s, yaml := &shell{Cluster: c, name: "doproxy", width: 120}, ""
+		s := &shell{Cluster: c, name: "doproxy", width: 120}
 		for _, step := range steps {
 			switch {
 			case step.YAML != "":
-				yaml += strings.Replace(step.YAML, "https: {", "https: {directory: https://"+testCA+"/directory, ", 1)
-				s.write("web.yml", yaml)
+				s.write("web.yml", strings.Replace(step.YAML, "https: {", "https: {directory: https://"+testCA+"/directory", 1))
 			case strings.HasPrefix(step.Command, "doproxy launch"):
 				c.Doproxy("apply", "-f", "web.yml")
 				s.apply("load_balancers: {count: 3}\n")
@@ -167,5 +166,5 @@ var directoryChange = regexp.MustCompile(`(?m)^  ingress.https.directory: .*\n`)
 
 // withoutTestCA returns a screen as it is with the default CA.
 func withoutTestCA(screen string) string {
-	return strings.ReplaceAll(directoryChange.ReplaceAllString(screen, ""), testCA, "Let's Encrypt")
+	return strings.ReplaceAll(directoryChange.ReplaceAllString(screen, "  ingress.https: off → on\n"), testCA, "Let's Encrypt")
 }
