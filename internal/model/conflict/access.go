@@ -2,6 +2,7 @@ package conflict
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/doproxy/doproxy/internal/model/access"
 	"github.com/doproxy/doproxy/inventory"
@@ -20,11 +21,33 @@ func (f *finder) checkAccess(p *inventory.Pool) {
 		} else if access.ForgetsIPv6(p.Backend.Access, i) {
 			f.warnf(p.Name, fmt.Sprintf("backend.access[%d].deny", i), "the rule", `denies IPv4 clients, but admits IPv6 clients: add "::/0"`)
 		}
+		if f.allowsOnlyProxies(&p.Backend.Access[i]) {
+			f.warnf(p.Name, fmt.Sprintf("backend.access[%d].allow", i), "the list", "admits no visitor who comes through a proxy: it is "+
+				"inside ingress.trusted_proxies, and is compared with the client behind the proxy. To admit only a CDN, use a firewall")
+		}
 		if other := access.OverridingRule(p.Backend.Access, i); other >= 0 {
 			f.warnf(p.Name, fmt.Sprintf("backend.access[%d].path", i), p.Backend.Access[i].Path,
 				"is still protected, because every matching rule applies: to open it, list it in backend.access[%d].except", other)
 		}
 	}
+}
+
+// allowsOnlyProxies reports whether all of a rule's allow list is inside the trusted proxies. The word cloudflare is not, because it
+// matches the peer. Neither is anything if everyone is trusted, because that range has the visitors too.
+func (f *finder) allowsOnlyProxies(r *inventory.AccessRule) bool {
+	for _, source := range r.Allow {
+		var allowed inventory.Network
+		if allowed.UnmarshalText([]byte(source)) != nil {
+			return false
+		}
+		isInside := slices.ContainsFunc(f.ingress.TrustedProxies, func(proxies inventory.Network) bool {
+			return proxies.Bits() > 0 && proxies.Bits() <= allowed.Bits() && proxies.Contains(allowed.Addr())
+		})
+		if !isInside {
+			return false
+		}
+	}
+	return len(r.Allow) > 0
 }
 
 // checkAccessGaps finds access rules and denials for paths that another pool serves.
