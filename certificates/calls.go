@@ -324,6 +324,8 @@ func (c *controller) locateCall(q Call) control.Call {
 			}
 			n.checks++
 			n.elsewhere = a.Value.problem.Error()
+			other, _ := errors.AsType[otherServerError](a.Value.problem)
+			n.otherServer = other.address
 			n.until = a.Ended.Add(control.Backoff(n.checks, shortestRetry, c.recheckInterval(q.Name, a.Ended)))
 		}, "name", q.Name)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -55,6 +56,8 @@ func (p *planner) report(d *draft, isWanted bool) {
 			found.Fix = "add the wildcard's domain at DigitalOcean, or list its subdomains in ingress.https.names"
 		case p.https.UsesDNSChallenge(c.Name):
 			found.Fix = "add its domain at DigitalOcean, or remove it from ingress.https.dns_challenge"
+		case p.isTrustedProxy(d.f.otherServer):
+			found.Fix = "have your CDN or proxy pass /.well-known/acme-challenge/ to the load balancers over HTTP, without a redirect to HTTPS"
 		}
 	}
 	if c.Reason != "" {
@@ -76,6 +79,10 @@ func (p *planner) report(d *draft, isWanted bool) {
 		}
 	}
 	p.reportNodes(d)
+}
+
+func (p *planner) isTrustedProxy(address netip.Addr) bool {
+	return slices.ContainsFunc(p.State.Settings.Ingress.TrustedProxies, func(n inventory.Network) bool { return n.Contains(address) })
 }
 
 // reportNodes reports nodes that serve a name without its certificate.

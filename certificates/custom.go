@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/keyring/certchain"
-	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/internal/model/hostcert"
 )
 
 // customNotice is how long before its expiry a custom certificate is reported, but at most a quarter of its lifetime.
@@ -37,7 +37,10 @@ func (p *planner) reportCustom(d *draft) {
 // yieldToCustomWildcard removes an ACME certificate once a custom wildcard is served for its name. HAProxy would prefer the exact name.
 func (p *planner) yieldToCustomWildcard(d *draft) {
 	c := &d.next
-	wildcard := p.State.SiteCertificates.Get(inventory.CoveringName(p.names, c.Name))
+	if p.hosts.IsOrdered(c.Name) {
+		return
+	}
+	wildcard := p.State.SiteCertificates.Get(hostcert.Wildcard(c.Name))
 	if !c.Custom && c.Chain != "" && wildcard.IsCustom() && wildcard.IsServed {
 		d.next, d.changed = *c.Tombstone(wildcard.Directory, c.Number, p.now), true
 	}

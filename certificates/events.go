@@ -21,6 +21,7 @@ const (
 	EventAccountLocked        = condition.HTTPSAccountLocked
 	EventNotServed            = condition.HTTPSNotServed
 	EventSelfSigned           = condition.HTTPSSelfSigned
+	EventUncovered            = condition.HTTPSUncovered
 	EventNoSettings           = condition.HTTPSNoSettings
 	EventAccountReplaced      = condition.HTTPSAccountReplaced
 	EventRevoked              = condition.HTTPSRevoked

@@ -2,6 +2,7 @@ package certificates
 
 import (
 	"hash/fnv"
+	"net/netip"
 	"time"
 
 	"github.com/doproxy/doproxy/control"
@@ -119,7 +120,8 @@ type nameFacts struct {
 	located        time.Time
 	elsewhere      string
 	elsewhereSince time.Time
-	checks         int // in a row that found it elsewhere
+	otherServer    netip.Addr // that responded in place of the load balancers, if any
+	checks         int        // in a row that found it elsewhere
 	// retryNow says that somebody has asked for another try since the last call.
 	retryNow bool
 	// inquired is when the authority was last asked when to renew.

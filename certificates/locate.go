@@ -101,6 +101,18 @@ var errLookup = errors.New("the DNS lookup failed")
 // partlyHereError says why a name cannot be validated, although one of its addresses is the cluster's or routes to it.
 type partlyHereError struct{ error }
 
+func (e partlyHereError) Unwrap() error { return e.error }
+
+// otherServerError means that one of a name's addresses responds to a challenge itself.
+type otherServerError struct {
+	address  netip.Addr
+	response *wrongAnswerError
+}
+
+func (e otherServerError) Error() string {
+	return fmt.Sprintf("it resolves to %s, which responds with %v", e.address, e.response)
+}
+
 // judgeAnswers returns why a CA could not validate a name whose addresses have given these answers, or nil.
 func judgeAnswers(q Question, found []netip.Addr, answers []error) error {
 	var silent []string
@@ -108,7 +120,7 @@ func judgeAnswers(q Question, found []netip.Addr, answers []error) error {
 	for i, a := range found {
 		switch wrong, isWrong := errors.AsType[*wrongAnswerError](answers[i]); {
 		case isWrong:
-			return fmt.Errorf("it resolves to %s, which responds with %w", a, wrong)
+			return otherServerError{a, wrong}
 		case answers[i] != nil:
 			silent = append(silent, a.String())
 			// A machine may be unable to reach an address of its own. If it is refused, nobody listens there.

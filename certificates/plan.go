@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/hostcert"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -115,6 +116,8 @@ func Plan(in Input) Decision {
 		}
 	}
 	p.isReady = p.planAccount()
+	p.hosts = hostcert.New(s, p.now)
+	p.hostsByRecord = p.hosts.HostsByRecord()
 	p.chooseNames()
 	p.countOrders()
 	for _, name := range p.names {
@@ -127,6 +130,7 @@ func Plan(in Input) Decision {
 	}
 	p.finishChanges()
 	p.reportHolds()
+	p.reportHosts()
 	slices.SortStableFunc(p.out.Conditions, func(a, b inventory.Condition) int { return cmp.Compare(a.Key, b.Key) })
 	return p.out
 }
@@ -141,6 +145,9 @@ type planner struct {
 	directory string
 	isReady   bool // the account's secrets are open
 	out       Decision
+
+	hosts         *hostcert.Table
+	hostsByRecord map[string]map[string]string
 
 	names  []string // wanted or on record, sorted
 	wanted map[string]bool
@@ -166,14 +173,13 @@ type draft struct {
 	isInquiring bool
 }
 
-// chooseNames finds the names to decide about, and which of them are wanted. One that is covered by a star needs a certificate of its own
-// only if that star gets none.
+// chooseNames finds the names to decide about, and which of them are wanted. A name whose wildcard gets no certificate needs its own.
 func (p *planner) chooseNames() {
 	all := p.State.SiteNames()
 	p.wanted = map[string]bool{}
 	for _, name := range all {
-		star := inventory.CoveringName(all, name)
-		p.wanted[name] = star == "" || !p.isPromising(star) || p.State.SiteCertificates.Get(name).IsCustom()
+		hasOwn := p.hosts.IsOrdered(name) || p.State.SiteCertificates.Get(name).IsCustom()
+		p.wanted[name] = hasOwn || !p.isPromising(hostcert.Wildcard(name))
 	}
 	p.names = all
 	for name := range p.State.SiteCertificates.Keys() {
@@ -214,6 +220,7 @@ func (p *planner) planName(name string) {
 		c.FailedAt, c.RetryAt, d.changed = p.now, p.now.Add(c.RetryAt.Sub(c.FailedAt)), true
 	}
 	p.repairRecord(d)
+	p.recordHosts(d)
 	p.yieldToCustomWildcard(d)
 	switch {
 	case d.next.Order != nil:
@@ -229,13 +236,7 @@ func (p *planner) planName(name string) {
 	}
 	p.planRevocation(d, isWanted)
 	if !isWanted && !d.next.Custom && d.was != nil && d.next.Order == nil && d.next.Record == nil && len(d.was.Revocations) == 0 {
-		gone := d.next.Unwanted.Add(keepUnwanted)
-		if d.next.Ends.Before(gone) && !d.next.IsTombstone() {
-			gone = d.next.Ends
-		}
-		if p.waitUntil(gone) && !d.f.busy {
-			d.Delete, d.changed = true, true
-		}
+		p.planRemoval(d)
 	}
 	p.updateServed(d)
 	p.report(d, isWanted)

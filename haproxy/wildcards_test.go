@@ -173,7 +173,8 @@ func TestDefaultHidesNoCertificate(t *testing.T) {
 		"replaced wildcard":            {"a.test", "*.b.test", "*.b.test", "x.b.test", false},
 		"common name":                  {"b.test", "c.test", "b.test", "b.test", false},
 		"common name below a wildcard": {"x.b.test", "c.test", "*.b.test", "x.b.test", false},
-		"own name below a wildcard":    {"y.b.test", "y.b.test", "*.b.test", "x.b.test", true},
+		"former name below a wildcard": {"y.b.test", "y.b.test", "*.b.test", "y.b.test", false},
+		"unrelated wildcard":           {"a.test", "c.test", "*.b.test", "x.b.test", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newSecuredRig(t)

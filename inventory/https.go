@@ -94,6 +94,10 @@ type SiteCertificate struct {
 	RenewAt  time.Time `json:"renew_at,omitzero"`
 	IsServed bool      `json:"is_served,omitempty"` // every fit node has had one since: clients may be sent to HTTPS
 
+	// Hosts has the routed hosts that get the certificate, or have lost it. The value is the host to which their clients are redirected,
+	// or empty. It tells a lost certificate from one that never existed, and a new redirect from one that is in effect.
+	Hosts map[string]string `json:"hosts,omitempty"`
+
 	// Order is the one under way, or nil.
 	Order *CertificateOrder `json:"order,omitempty"`
 	// Record is the DNS record that answers the authority. It is deleted once there is no order.

@@ -48,6 +48,6 @@ func (c *SiteCertificate) IsTombstone() bool {
 
 // Tombstone returns the record without its certificate. directory is that of the custom certificate that was removed, or replaces it.
 func (c *SiteCertificate) Tombstone(directory string, number int64, now time.Time) *SiteCertificate {
-	return &SiteCertificate{Name: c.Name, Directory: directory, Number: number, Unwanted: now,
+	return &SiteCertificate{Name: c.Name, Directory: directory, Number: number, Unwanted: now, Hosts: c.Hosts,
 		Record: c.Record, Orders: c.Orders, Revocations: c.Revocations, Mod: c.Mod, unknown: c.unknown}
 }

@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/internal/model/hostcert"
 	"github.com/doproxy/doproxy/internal/model/lists"
+	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -96,10 +98,8 @@ func (c *Certificates) Run(ctx context.Context) error {
 		if state.Listed && state.Meta != nil {
 			before := done
 			if done = certificatesBasisOf(state, before); isDue || !done.isLike(before) {
-				isDue, retry = false, nil
-				if !c.update(ctx, state, done.names) {
-					retry = time.After(reopenInterval)
-				}
+				isDue = false
+				retry = c.nextUpdate(c.update(ctx, state, done.names))
 			}
 		}
 		select {
@@ -110,6 +110,29 @@ func (c *Certificates) Run(ctx context.Context) error {
 			isDue = true
 		}
 	}
+}
+
+// nextUpdate returns when to repeat an update: soon if it was incomplete, and otherwise when a certificate expires that has a wildcard
+// to take its place. The result is nil for never.
+func (c *Certificates) nextUpdate(isComplete bool) <-chan time.Time {
+	if !isComplete {
+		return time.After(reopenInterval)
+	}
+	var first time.Time
+	for name, h := range c.held {
+		if c.holdsWildcardFor(name) {
+			first = timing.Sooner(first, h.Ends)
+		}
+	}
+	if first.IsZero() {
+		return nil
+	}
+	return time.After(first.Sub(c.o.Reporter.o.Now()))
+}
+
+func (c *Certificates) holdsWildcardFor(name string) bool {
+	_, isHeld := c.held[hostcert.Wildcard(name)]
+	return isHeld
 }
 
 // certificatesBasis is the part of a state that a node's certificates depend on.
@@ -190,7 +213,7 @@ func (c *Certificates) update(ctx context.Context, state *inventory.State, names
 	now := c.o.Reporter.o.Now()
 	c.openAll(records)
 	own := c.hold(state, now)
-	next := c.choose(records, names, now)
+	next := c.choose(records, withoutRemoved(state, names), now)
 	next.addTombstones(state)
 	isComplete = err == nil && len(next.unopened) == 0
 	if isEarly {
@@ -227,11 +250,14 @@ func (c *Certificates) choose(records []*inventory.SiteCertificate, names []stri
 	g := &givenCertificates{numbers: map[string]certificateNumbers{}, unopened: map[string]string{}}
 	chosen := map[string]*haproxy.Certificate{}
 	for _, name := range names {
-		if _, isCovered := c.held[inventory.CoveringName(names, name)]; !isCovered {
+		if !c.holdsWildcardFor(name) {
 			chosen[name] = &haproxy.Certificate{Name: name}
 		}
 	}
 	for _, r := range records {
+		if !r.IsValid(now) && c.holdsWildcardFor(r.Name) {
+			continue // HAProxy would prefer the exact name, although it has expired
+		}
 		o := c.opened[r.Name]
 		chosen[r.Name] = cmp.Or(o.certificate, &haproxy.Certificate{Name: r.Name})
 		if o.err != nil {
@@ -248,6 +274,14 @@ func (c *Certificates) choose(records []*inventory.SiteCertificate, names []stri
 		g.all = append(g.all, certificate)
 	}
 	return g
+}
+
+// withoutRemoved omits the names whose certificate was removed, and that get no other. With an empty one, HAProxy would keep the old.
+func withoutRemoved(state *inventory.State, names []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		r := state.SiteCertificates.Get(name)
+		return r.IsTombstone() && !r.Unwanted.IsZero()
+	})
 }
 
 // addTombstones counts removals like certificates, so that the node's report shows when HAProxy has applied them.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/internal/model/hostcert"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/timing"
@@ -105,6 +106,7 @@ type entrance struct {
 	clientCA                      string
 	maxClientConnections          int
 	abortsOnClose                 bool
+	heldRedirects                 []string
 }
 
 func entranceOf(state *inventory.State) entrance {
@@ -112,7 +114,7 @@ func entranceOf(state *inventory.State) entrance {
 	return entrance{
 		prefixes(in.TrustedProxies), prefixes(in.ProxyProtocol), in.StripProxyHeaders, in.MaxHeaderKiB << 10, httpsOf(state),
 		state.UsesModernCiphers(), in.HTTPS != nil && in.HTTPS.Ciphers != "", in.ClientCA,
-		in.MaxConnectionsPerClient, state.Meta != nil && state.Meta.AbortsOnClose,
+		in.MaxConnectionsPerClient, state.Meta != nil && state.Meta.AbortsOnClose, hostcert.HeldRedirects(state),
 	}
 }
 
@@ -130,6 +132,21 @@ func (e entrance) set(cfg *haproxy.Config) {
 	cfg.TrustedProxies, cfg.ProxyProtocol, cfg.MaxHeader, cfg.HTTPS = e.trustedProxies, e.proxyProtocol, e.maxHeader, e.https
 	cfg.StripProxyHeaders = e.stripProxyHeaders
 	cfg.ModernCiphers, cfg.ExplicitModernCiphers = e.modernCiphers && !e.explicitCiphers, e.modernCiphers && e.explicitCiphers
+	cfg.Backends = withoutRedirects(cfg.Backends, e.heldRedirects)
+}
+
+// withoutRedirects returns backends that serve the given hosts instead of redirecting them.
+func withoutRedirects(backends []haproxy.Backend, hosts []string) []haproxy.Backend {
+	if len(hosts) == 0 {
+		return backends
+	}
+	backends = slices.Clone(backends)
+	for i := range backends {
+		backends[i].RedirectHosts = slices.DeleteFunc(slices.Clone(backends[i].RedirectHosts), func(host string) bool {
+			return slices.Contains(hosts, inventory.CanonicalHost(host))
+		})
+	}
+	return backends
 }
 
 // canaries returns the pools of which a canary is judged, by name.

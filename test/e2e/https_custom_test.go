@@ -130,8 +130,11 @@ func TestCustomCertificateAndACME(t *testing.T) {
 	s.served(0, site, len(s.Nodes))
 	s.served(0, "example.com", len(s.Nodes))
 	s.ok(0, originCertificate(t, s.file, 1, time.Hour)...) // an ACME certificate would be due for renewal
-	eventually(t, "the wildcard replaces the exact name", func() error { return s.presents(site, 1) })
+	eventually(t, "the wildcard is served", func() error { return s.presents("other.example.com", 1) })
 	s.says(0, `custom certificate of \S+ expires`)
+	if _, err := fetch(s.client(s.Nodes[1]), site); err != nil {
+		t.Errorf("got %v, want the listed name to keep its certificate from the CA", err)
+	}
 	if n, err := s.authority.Count("Issued certificate serial"), s.presents("example.com", 1); n != 2 || err != nil {
 		t.Errorf("%d certificates were issued: %v", n, err)
 	}

@@ -10,8 +10,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -40,6 +38,8 @@ const (
 // cluster has a pager. Names under .customer.example resolve to a server that never responds, and all others to the cluster.
 type cluster struct {
 	*agenttest.Cluster
+
+	skipsDryRuns bool
 
 	mu     sync.Mutex
 	faults map[string]error // by step
@@ -119,9 +119,7 @@ func (c *cluster) must(err error) {
 
 func (c *cluster) apply(text string) {
 	c.T().Helper()
-	file := filepath.Join(c.T().TempDir(), "file.yml")
-	c.must(os.WriteFile(file, []byte(text), 0o600))
-	c.Doproxy("apply", "--no-wait", "--yes", "-f", file)
+	c.Doproxy("apply", "--no-wait", "--yes", "-f", c.write(text))
 }
 
 func (c *cluster) configure(directory string, names ...string) {

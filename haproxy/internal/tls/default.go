@@ -12,6 +12,7 @@ import (
 	"github.com/doproxy/doproxy/haproxy/internal/config"
 	"github.com/doproxy/doproxy/haproxy/runtime"
 	"github.com/doproxy/doproxy/internal/keyring/pki"
+	"github.com/doproxy/doproxy/internal/model/hostcert"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -50,11 +51,6 @@ func (c *Sites) convergeDefaultCertificate(ctx context.Context, names rsaNames) 
 func (c *Sites) hidesAnother(candidate *Certificate, names rsaNames) bool {
 	unfiltered := candidate.describe()
 	if name := strayCommonName(candidate, unfiltered.Names); name != "" {
-		// An exact name beats a wildcard, which is harmless only if clients accept the candidate for it.
-		_, parent, _ := strings.Cut(name, ".")
-		if c.wouldReplace(unfiltered, "*."+parent) {
-			return true
-		}
 		unfiltered.Names = append(unfiltered.Names, name)
 	}
 
@@ -62,9 +58,12 @@ func (c *Sites) hidesAnother(candidate *Certificate, names rsaNames) bool {
 	return names.isAnyHiddenBy(unfiltered) || slices.ContainsFunc(unfiltered.Names, isReplaced)
 }
 
-// wouldReplace reports whether a name has another valid certificate, which loses to the unfiltered one.
+// wouldReplace reports whether a name gets another valid certificate, its own or a wildcard, which loses to the unfiltered one.
 func (c *Sites) wouldReplace(unfiltered runtime.LoadedCertificate, name string) bool {
 	file := certificateFile(c.host.ConfigFile, name)
+	if wildcard := hostcert.Wildcard(name); wildcard != "" && c.listed[file] == "" {
+		return c.wouldReplace(unfiltered, wildcard)
+	}
 	own := c.has[file]
 	if c.listed[file] == "" || own.Fingerprint == unfiltered.Fingerprint {
 		return false

@@ -72,7 +72,7 @@ func (t *takeOver) checkCertificates(s *session.Session, here *doproxyv1.GetStat
 	for _, c := range res.GetCertificates() {
 		isNeeded := c.GetSkipReason() == "" || https.GetCustomOnly()
 		isCovered := c.GetIssueTime() != nil || c.GetCoveredBy() != "" || c.GetFile() != ""
-		if isNeeded && !isCovered {
+		if isNeeded && !isCovered && !c.GetUnconfigured() {
 			hosts = append(hosts, c.GetHost())
 		}
 	}

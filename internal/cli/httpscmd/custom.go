@@ -108,6 +108,9 @@ covers keeps it until the CA has issued a replacement.`,
 		if err != nil {
 			return err
 		}
+		for _, warning := range res.GetWarnings() {
+			s.Warnf("%s", output.Sanitize(warning))
+		}
 		subject := "the custom certificate of " + hostList(res.GetHosts())
 		if hosts := res.GetAcmeHosts(); len(hosts) > 0 {
 			s.Noticef("it stays in use for %s until the CA has issued a replacement", hostList(hosts))

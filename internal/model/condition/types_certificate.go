@@ -13,6 +13,7 @@ const (
 	HTTPSRefused               inventory.EventType = "https.refused"
 	HTTPSRevocationFailed      inventory.EventType = "https.revocation_failed"
 	HTTPSSelfSigned            inventory.EventType = "https.self_signed"
+	HTTPSUncovered             inventory.EventType = "https.uncovered"
 	HTTPSWaiting               inventory.EventType = "https.waiting"
 	CertificateChainIncomplete inventory.EventType = "certificate.chain_incomplete"
 	CertificateEnding          inventory.EventType = "certificate.ending"
@@ -104,6 +105,15 @@ var certificateTypes = []Entry{
 		Traits:     FailsVerify,
 		Family:     Certificate,
 		Guide:      Guide{Links: []Link{ToCertificates}, ReplacesFix: true},
+	},
+	{
+		Type: HTTPSUncovered, Kind: Condition, Severity: Warning,
+		Meaning:    "A pool's host is about to lose its certificate, or has none although HTTPS clients are redirected to it.",
+		Fix:        "List it in ingress.https.names, or in ingress.https.plain_http if it needs no certificate here.",
+		Parameters: []string{ParameterHost},
+		Traits:     FailsVerify,
+		Family:     Certificate,
+		Guide:      Guide{Links: []Link{ToCertificates}},
 	},
 	{
 		Type: HTTPSWaiting, Kind: Condition, Severity: Warning,

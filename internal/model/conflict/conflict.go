@@ -5,7 +5,9 @@ package conflict
 import (
 	"fmt"
 	"slices"
+	"time"
 
+	"github.com/doproxy/doproxy/internal/model/hostcert"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -34,6 +36,7 @@ func FindAfter(current, st *inventory.State) []Conflict {
 	if st.Settings != nil {
 		f.ingress = st.Settings.Ingress
 	}
+	f.certificates = hostcert.New(st, time.Time{}) // expiry is no conflict of settings
 	f.readNodes()
 	f.checkSiteNames()
 	f.checkAccessGaps()
@@ -75,9 +78,9 @@ type finder struct {
 	cookies   map[string][]*inventory.Pool // by sticky cookie
 	// httpPorts, apiPorts and otherPorts name a node that listens on each port.
 	httpPorts, apiPorts, otherPorts map[string]string
-	// certified has the sorted names of all certificates. hasUnknownCertificate says that a node serves one whose names it does not report.
-	certified             []string
-	hasUnknownCertificate bool
+	// hasUnknownCertificate says that a node serves a certificate whose names it does not report.
+	hasCertificate, hasUnknownCertificate bool
+	certificates                          *hostcert.Table
 
 	found []Conflict
 }

@@ -11,7 +11,7 @@ func (f *finder) checkRequestsPerClient(p *inventory.Pool) {
 	if limit == 0 || limit > browserRequests {
 		return
 	}
-	hasCertificate := len(f.certified) > 0 || f.hasUnknownCertificate
+	hasCertificate := f.hasCertificate || f.hasUnknownCertificate
 	if f.ingress.HTTPS == nil && !hasCertificate && len(f.ingress.TrustedProxies) == 0 {
 		return
 	}

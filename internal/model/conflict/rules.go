@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/hostcert"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/routing"
 	"github.com/doproxy/doproxy/inventory"
@@ -25,12 +26,11 @@ func (f *finder) readNodes() {
 		}
 		for i := range n.CertificateFiles {
 			names := n.CertificateFiles[i].Names
-			f.certified = append(f.certified, canonical(names)...)
+			f.hasCertificate = true
 			f.hasUnknownCertificate = f.hasUnknownCertificate || len(names) == 0
 		}
 	}
-	f.certified = append(f.certified, f.siteNames...)
-	slices.Sort(f.certified)
+	f.hasCertificate = f.hasCertificate || len(f.siteNames) > 0
 }
 
 // otherPorts returns a node for each port that HAProxy listens on and that belongs to no pool.
@@ -78,16 +78,16 @@ func (f *finder) checkHTTPSOnly(p *inventory.Pool) {
 	if !p.Backend.HTTPSOnly || f.hasUnknownCertificate || len(f.ingress.TrustedProxies) > 0 {
 		return
 	}
-	if f.ingress.HTTPS == nil && len(f.certified) == 0 {
+	if f.ingress.HTTPS == nil && !f.hasCertificate {
 		f.warnf(p.Name, field, subject, "goes to a closed port, because there is no TLS certificate: set ingress.https or "+
 			"haproxy.certificate, or ingress.trusted_proxies if TLS ends at a proxy")
 		return
 	}
 	served := inventory.Backend{Hosts: p.Backend.Hosts, Routes: p.Backend.Routes}
 	uncovered := slices.DeleteFunc(canonical(served.ClientHosts()), func(host string) bool {
-		return host == "*" || slices.Contains(f.certified, host) || inventory.CoveringName(f.certified, host) != ""
+		return host == "*" || f.certificates.Of(host).Planned.Kind != hostcert.None
 	})
-	if len(uncovered) == 0 && len(f.certified) == 0 {
+	if len(uncovered) == 0 && !f.hasCertificate {
 		uncovered = []string{"any host"}
 	}
 	if len(uncovered) > 0 {

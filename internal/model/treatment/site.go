@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/doproxy/doproxy/internal/model/hostcert"
 	"github.com/doproxy/doproxy/internal/model/routing"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -15,16 +16,18 @@ import (
 type Site struct {
 	Router *routing.Router
 
-	st      *inventory.State
-	ingress inventory.Ingress
+	st            *inventory.State
+	ingress       inventory.Ingress
+	heldRedirects []string
 }
 
-// NewSite reads a state's Pools, Settings, SiteCertificates and ACMEAccount.
+// NewSite reads a state's Pools, Settings, SiteCertificates, ACMEAccount, Nodes and Members.
 func NewSite(st *inventory.State) *Site {
+	held := hostcert.HeldRedirects(st)
 	st = &inventory.State{
 		Pools: WithMovingOptions(st.Pools), Settings: st.Settings, SiteCertificates: st.SiteCertificates, ACMEAccount: st.ACMEAccount,
 	}
-	s := &Site{Router: routing.NewRouter(routing.PoolsOf(st.Pools)), st: st}
+	s := &Site{Router: routing.NewRouter(routing.PoolsOf(st.Pools)), st: st, heldRedirects: held}
 	if st.Settings != nil {
 		s.ingress = st.Settings.Ingress
 	}
@@ -64,6 +67,9 @@ func (s *Site) Treat(req Request) Treatment {
 	req.Header = arrival.Apply(req.Header, 0)
 
 	t := Treatment{Route: s.Router.Resolve(req.Request)}
+	if slices.Contains(s.heldRedirects, t.Route.Host) {
+		t.Route.RedirectHost = ""
+	}
 	t.Owner = s.st.Pools.Get(t.Route.Pool)
 	req.Host = cmp.Or(t.Route.RedirectHost, t.Route.Host)
 	req.Path = t.Route.Path
@@ -136,12 +142,7 @@ func (s *Site) requiresHTTPS(owner *inventory.Pool, host string) bool {
 	if s.ingress.HTTPS == nil || s.ingress.HTTPS.KeepsPlainHTTP(host) {
 		return false
 	}
-	for name, c := range s.st.SiteCertificates.All() {
-		if c.IsServed && inventory.CoversHost(name, host) {
-			return true
-		}
-	}
-	return false
+	return hostcert.IsServed(s.st, host)
 }
 
 // isHeldByMaintenance reports whether the client gets a pool's maintenance page.

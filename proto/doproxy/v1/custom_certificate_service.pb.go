@@ -96,7 +96,8 @@ type AddCustomCertificateResponse struct {
 	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
 	// Whether HTTPS was off, and ingress.https.custom_only was set to turn it on.
 	HttpsEnabled bool `protobuf:"varint,3,opt,name=https_enabled,json=httpsEnabled,proto3" json:"https_enabled,omitempty"`
-	// Why some clients may reject the certificate, such as a missing intermediate.
+	// Why some clients may reject the certificate, such as a missing intermediate, and the hosts
+	// whose certificate it replaces.
 	Warnings []string `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// The operation to watch with WatchOperation. Empty for a dry run.
 	Operation     string `protobuf:"bytes,5,opt,name=operation,proto3" json:"operation,omitempty"`
@@ -229,10 +230,12 @@ type RemoveCustomCertificateResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The certificate's names, sorted.
 	Hosts []string `protobuf:"bytes,1,rep,name=hosts,proto3" json:"hosts,omitempty"`
-	// Those that ingress.https also names. They keep the certificate until the CA has issued one.
+	// The hosts that keep the certificate until the CA has issued theirs, sorted.
 	AcmeHosts []string `protobuf:"bytes,2,rep,name=acme_hosts,json=acmeHosts,proto3" json:"acme_hosts,omitempty"`
 	// The operation to watch with WatchOperation. Empty for a dry run.
-	Operation     string `protobuf:"bytes,3,opt,name=operation,proto3" json:"operation,omitempty"`
+	Operation string `protobuf:"bytes,3,opt,name=operation,proto3" json:"operation,omitempty"`
+	// Sentences that name the hosts which get another certificate, or none.
+	Warnings      []string `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -288,6 +291,13 @@ func (x *RemoveCustomCertificateResponse) GetOperation() string {
 	return ""
 }
 
+func (x *RemoveCustomCertificateResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
 var File_doproxy_v1_custom_certificate_service_proto protoreflect.FileDescriptor
 
 const file_doproxy_v1_custom_certificate_service_proto_rawDesc = "" +
@@ -308,12 +318,13 @@ const file_doproxy_v1_custom_certificate_service_proto_rawDesc = "" +
 	"\toperation\x18\x05 \x01(\tR\toperation\"c\n" +
 	"\x1eRemoveCustomCertificateRequest\x12\x17\n" +
 	"\x04host\x18\x01 \x01(\tB\x03\xe0A\x02R\x04host\x12(\n" +
-	"\rvalidate_only\x18\x02 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"t\n" +
+	"\rvalidate_only\x18\x02 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"\x90\x01\n" +
 	"\x1fRemoveCustomCertificateResponse\x12\x14\n" +
 	"\x05hosts\x18\x01 \x03(\tR\x05hosts\x12\x1d\n" +
 	"\n" +
 	"acme_hosts\x18\x02 \x03(\tR\tacmeHosts\x12\x1c\n" +
-	"\toperation\x18\x03 \x01(\tR\toperation2\xdc\x02\n" +
+	"\toperation\x18\x03 \x01(\tR\toperation\x12\x1a\n" +
+	"\bwarnings\x18\x04 \x03(\tR\bwarnings2\xdc\x02\n" +
 	"\x18CustomCertificateService\x12\x98\x01\n" +
 	"\x14AddCustomCertificate\x12'.doproxy.v1.AddCustomCertificateRequest\x1a(.doproxy.v1.AddCustomCertificateResponse\"-\xea\xe0\x18\x02\b\x03\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x02\x1d:\x01*\"\x18/v1/siteCertificates:add\x12\xa4\x01\n" +
 	"\x17RemoveCustomCertificate\x12*.doproxy.v1.RemoveCustomCertificateRequest\x1a+.doproxy.v1.RemoveCustomCertificateResponse\"0\xea\xe0\x18\x02\b\x03\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x02 :\x01*\"\x1b/v1/siteCertificates:removeB7Z5github.com/doproxy/doproxy/proto/doproxy/v1;doproxyv1b\x06proto3"

@@ -6511,8 +6511,8 @@ type SiteCertificate struct {
 	RevocationPending bool `protobuf:"varint,15,opt,name=revocation_pending,json=revocationPending,proto3" json:"revocation_pending,omitempty"`
 	// Whether an operator added the certificate. It is not renewed automatically.
 	Custom bool `protobuf:"varint,16,opt,name=custom,proto3" json:"custom,omitempty"`
-	// Whether the settings and pools no longer name the host. Its certificate is not renewed, and is
-	// served for at most another week.
+	// Whether ingress.https does not include the host. Any certificate that it has is not renewed, and
+	// is removed within a week, unless hosts still wait for its replacement.
 	Unconfigured  bool `protobuf:"varint,17,opt,name=unconfigured,proto3" json:"unconfigured,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

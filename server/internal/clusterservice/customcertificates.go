@@ -12,10 +12,13 @@ import (
 	"github.com/doproxy/doproxy/certificates"
 	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/keyring/pki"
+	"github.com/doproxy/doproxy/internal/model/hostcert"
+	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/txn"
+	"github.com/doproxy/doproxy/server/internal/warning"
 )
 
 // CustomCertificates implements pb.CustomCertificateServiceServer.
@@ -44,7 +47,9 @@ func (s *CustomCertificates) AddCustomCertificate(ctx context.Context, req *pb.A
 		if err != nil {
 			return d, api.Invalid("chain", nil, "cannot be used: "+err.Error())
 		}
+		after := *st
 		for _, r := range records {
+			after.SiteCertificates.Set(r.Name, r)
 			d.Txn.Add(inventory.Put(store.Keys, r))
 		}
 		if len(records) > 0 {
@@ -52,7 +57,7 @@ func (s *CustomCertificates) AddCustomCertificate(ctx context.Context, req *pb.A
 		}
 		d.Operation = txn.Awaiting(change.ForCertificates(c.names...)...)
 		d.Result = &pb.AddCustomCertificateResponse{Hosts: c.names, ExpireTime: api.Timestamp(c.leaf.NotAfter)}
-		d.Result.Warnings = slices.Concat(c.warnings, c.replacements(st))
+		d.Result.Warnings = slices.Concat(c.warnings, c.replacements(st), warning.ForCertificates(st, &after, now))
 		d.Result.HttpsEnabled, err = s.enableHTTPS(st, &d.Txn)
 		return d, err
 	})
@@ -149,27 +154,49 @@ func (s *CustomCertificates) RemoveCustomCertificate(ctx context.Context, req *p
 			return d, &api.Error{Code: codes.NotFound, Reason: api.ReasonCertificateNotFound, Missing: []string{"siteCertificates/" + host},
 				Message: host + " has no custom certificate: give a name that `doproxy https` lists as custom"}
 		}
-		after, number, now := *st, st.LastCertificateNumber()+1, timing.StampNow()
-		for _, name := range slices.Sorted(st.SiteCertificates.Keys()) {
-			if c := st.SiteCertificates.Get(name); c.Directory == named.Directory && !c.IsTombstone() {
-				d.Result.Hosts = append(d.Result.Hosts, name)
-				after.SiteCertificates.Set(name, c.Tombstone(c.Directory, number, now))
-			}
+		var after *inventory.State
+		after, d.Result = planRemoval(st, named.Directory, timing.StampNow())
+		for _, name := range d.Result.Hosts {
+			d.Txn.Add(inventory.Put(store.Keys, after.SiteCertificates.Get(name)))
 		}
 		d.Operation.Steps = change.ForCertificates(d.Result.Hosts...)
-		wanted := after.SiteNames()
-		for _, name := range d.Result.Hosts {
-			next := after.SiteCertificates.Get(name)
-			if slices.Contains(wanted, name) && inventory.CoveringName(wanted, name) == "" {
-				next = new(*st.SiteCertificates.Get(name))
-				next.Custom, next.RenewNumber = false, next.Number
-				d.Result.AcmeHosts = append(d.Result.AcmeHosts, name)
-			}
-			d.Txn.Add(inventory.Put(store.Keys, next))
-		}
 		d.Event = &inventory.Event{Type: certificates.EventRemoved,
 			Message: "custom certificate removed for " + strings.Join(d.Result.Hosts, ", ")}
 		return d, nil
 	})
 	return out.Result, err
+}
+
+// planRemoval returns the state without the custom certificate of a directory. A name keeps it while hosts wait for their orders.
+func planRemoval(st *inventory.State, directory string, now time.Time) (*inventory.State, *pb.RemoveCustomCertificateResponse) {
+	res := new(pb.RemoveCustomCertificateResponse)
+	removed := *st
+	number := st.LastCertificateNumber() + 1
+	for _, name := range slices.Sorted(st.SiteCertificates.Keys()) {
+		if c := st.SiteCertificates.Get(name); c.Directory == directory && !c.IsTombstone() {
+			res.Hosts = append(res.Hosts, name)
+			removed.SiteCertificates.Set(name, c.Tombstone(directory, number, now))
+		}
+	}
+
+	hosts := hostcert.New(&removed, now)
+	after := removed
+	for _, name := range res.Hosts {
+		retired := *st.SiteCertificates.Get(name)
+		var waiting []string
+		if retired.IsValid(now) {
+			waiting = hosts.AwaitedUnder(name)
+		}
+		if hosts.IsOrdered(name) {
+			waiting = append(waiting, name)
+		}
+		if len(waiting) > 0 {
+			retired.Custom = false
+			retired.RenewNumber = retired.Number
+			after.SiteCertificates.Set(name, &retired)
+			res.AcmeHosts = lists.Set(res.AcmeHosts, waiting)
+		}
+	}
+	res.Warnings = warning.ForCertificates(st, &after, now)
+	return &after, res
 }

@@ -4,8 +4,10 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/hostcert"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -19,8 +21,9 @@ func (s *Service) ListSiteCertificates(ctx context.Context, _ *pb.ListSiteCertif
 	if err != nil {
 		return nil, err
 	}
-	wanted := st.SiteNames()
-	names := slices.Clone(wanted)
+	hosts := hostcert.New(st, time.Now())
+	problems := hosts.Problems()
+	names := slices.Concat(st.SiteNames(), hosts.Uncovered(), slices.Collect(maps.Keys(problems)))
 	for c := range st.SiteCertificates.Values() {
 		if c.Chain != "" {
 			names = append(names, c.Name)
@@ -35,11 +38,25 @@ func (s *Service) ListSiteCertificates(ctx context.Context, _ *pb.ListSiteCertif
 	for _, name := range names {
 		m := &pb.SiteCertificate{Host: name, SkipReason: skipped[name]}
 		if m.SkipReason == "" {
-			m = view.SiteCertificate(st, name, wanted)
+			m = listedCertificate(st, name, hosts, problems)
 		}
 		answer.Certificates = append(answer.Certificates, withCertificateFiles(st, m, slices.Contains(managed, name))...)
 	}
 	return answer, nil
+}
+
+// listedCertificate describes a host's certificate, or why a routed host gets none.
+func listedCertificate(st *inventory.State, host string, hosts *hostcert.Table, problems map[string]hostcert.Problem) *pb.SiteCertificate {
+	m := view.SiteCertificate(st, host, hosts)
+	if !m.Unconfigured {
+		return m
+	}
+	if problem, found := problems[host]; found {
+		m.Reason = host + " " + problem.Text()
+	} else if m.ExpireTime == nil && !hosts.IsCovered(host) {
+		return &pb.SiteCertificate{Host: host, Unconfigured: true, SkipReason: "it is not in ingress.https.names"}
+	}
+	return m
 }
 
 // addOrders adds to a dry run the hosts that would get certificates. Each goes to the response of the pool that adds it, or otherwise
@@ -55,9 +72,10 @@ func addOrders(responses []*pb.ApplyResponse, before *inventory.State, pools []*
 	for _, p := range pools {
 		after.Pools.Set(p.Name, p)
 	}
-	known, all := before.SiteNames(), after.SiteNames()
-	names := slices.DeleteFunc(slices.Clone(all), func(name string) bool {
-		return slices.Contains(known, name) || inventory.CoveringName(all, name) != "" || before.SiteCertificates.Get(name) != nil
+	was := hostcert.New(before, time.Now())
+	is := hostcert.New(&after, time.Now())
+	names := slices.DeleteFunc(after.SiteNames(), func(name string) bool {
+		return was.IsOrdered(name) || !is.IsOrdered(name) || before.SiteCertificates.Get(name).IsValid(time.Now())
 	})
 	for _, response := range responses {
 		var own []string

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/hostcert"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -24,7 +25,7 @@ func certificateFileNames(st *inventory.State) (names []string) {
 func withCertificateFiles(st *inventory.State, managed *pb.SiteCertificate, isManaged bool) (all []*pb.SiteCertificate) {
 	isUsed := st.Nodes.Len() == 0
 	for _, name := range slices.Sorted(st.Nodes.Keys()) {
-		f, node := servedFile(st.Nodes.Get(name), managed.Host), api.NodeName(name)
+		f, node := hostcert.FileOf(st.Nodes.Get(name).CertificateFiles, managed.Host, time.Now()), api.NodeName(name)
 		if f == nil {
 			isUsed = true
 			continue
@@ -42,17 +43,4 @@ func withCertificateFiles(st *inventory.State, managed *pb.SiteCertificate, isMa
 		all = append(all, managed)
 	}
 	return all
-}
-
-// servedFile returns the file from which a node serves a host, or nil. HAProxy prefers an exact name to a wildcard.
-func servedFile(n *inventory.Node, host string) (wildcard *inventory.CertificateFile) {
-	for _, f := range n.CertificateFiles {
-		if slices.Contains(f.Names, host) {
-			return &f
-		}
-		if wildcard == nil && slices.ContainsFunc(f.Names, func(name string) bool { return inventory.CoversHost(name, host) }) {
-			wildcard = &f
-		}
-	}
-	return wildcard
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/change"
+	"github.com/doproxy/doproxy/internal/model/hostcert"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -44,7 +45,7 @@ func (s *Service) RenewSiteCertificate(ctx context.Context, req *pb.RenewSiteCer
 			})
 		}
 		d.Txn.Add(inventory.Put(s.Store.Keys, &next))
-		c := view.SiteCertificate(st, host, wanted)
+		c := view.SiteCertificate(st, host, hostcert.New(st, time.Now()))
 		c.RenewalRequested, c.RevocationPending = isRenewable, len(next.Revocations) > 0
 		d.Operation = txn.Awaiting(change.ForCertificates(host)...)
 		d.Result = &pb.RenewSiteCertificateResponse{Certificate: c}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/model/hostcert"
 	"github.com/doproxy/doproxy/internal/model/problem"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -80,8 +81,10 @@ func coversAny(certified string, hosts []string) bool {
 
 // lacksCertificate reports whether one of the hosts should have a certificate, and has no valid one.
 func lacksCertificate(st *inventory.State, hosts []string) bool {
-	return slices.ContainsFunc(st.SiteNames(), func(name string) bool {
-		return coversAny(name, hosts) && !st.SiteCertificates.Get(name).IsValid(time.Now())
+	table := hostcert.New(st, time.Now())
+	return slices.ContainsFunc(hosts, func(host string) bool {
+		c := table.Of(inventory.CanonicalHost(host))
+		return !c.IsValid && c.Planned.Kind != hostcert.None
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/certificates"
+	"github.com/doproxy/doproxy/internal/model/hostcert"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/condition"
@@ -31,19 +32,22 @@ func (s *Service) certificateOperationOf(ctx context.Context, host string) (oper
 		return nil, &api.Error{Code: codes.NotFound, Reason: api.ReasonCertificateNotFound, Missing: []string{"siteCertificates/" + host},
 			Message: fmt.Sprintf("no certificate is ordered for %q: see `doproxy https list`, or add the name to ingress.https.names", host)}
 	}
-	return certificateOperation(host, (*inventory.State).SiteNames), nil
+	return certificateOperation(host, hostcert.New), nil
 }
 
-// certificateOperation waits until all nodes have a host's certificate. names returns the SiteNames of a state.
-func certificateOperation(host string, names func(*inventory.State) []string) operation {
+// certificateOperation waits until all nodes have a host's certificate. tables is hostcert.New, or a cache of it.
+func certificateOperation(host string, tables func(*inventory.State, time.Time) *hostcert.Table) operation {
 	var failAt time.Time // zero while no node reports an error
 	return func(st *inventory.State, now time.Time) (m *pb.Operation, next time.Time, err error) {
-		wanted := names(st)
-		c := view.SiteCertificate(st, host, wanted)
+		hosts := tables(st, now)
+		c := view.SiteCertificate(st, host, hosts)
 		m = &pb.Operation{Target: "siteCertificates/" + host, Title: "Getting a certificate for " + host, State: pb.Operation_STATE_RUNNING,
 			Conditions: api.ConditionsToProto(condition.OfCertificate(st, ""))}
 		stored := st.SiteCertificates.Get(host)
-		if stored.IsCustom() || stored.IsTombstone() && (c.CoveredBy != "" || !slices.Contains(wanted, host)) {
+		if hostcert.IsRetired(stored) && !hosts.IsOrdered(host) {
+			return m, next, awaitDependents(m, st, hosts, host)
+		}
+		if stored.IsCustom() || stored.IsTombstone() && (c.CoveredBy != "" || !hosts.IsConfigured(host)) {
 			isRejected, err := awaitCustomChange(m, st, stored, now)
 			switch {
 			case !isRejected:
@@ -58,9 +62,9 @@ func certificateOperation(host string, names func(*inventory.State) []string) op
 		}
 		isRequested := hasRenewalRequest(st, host)
 		authority := certificates.AuthorityName(view.ConfiguredCA(st))
-		current := currentCertificate(st, host, wanted)
+		current := currentCertificate(st, host)
 		switch {
-		case !slices.Contains(wanted, host) && !isRequested:
+		case !hosts.IsConfigured(host) && !isRequested:
 			return m, next, &api.Error{Code: codes.Aborted, Reason: api.ReasonOverridden, Subject: m.Target,
 				Message: "the certificate for " + host + " is no longer configured"}
 		case c.Ordering:
@@ -81,6 +85,19 @@ func certificateOperation(host string, names func(*inventory.State) []string) op
 	}
 }
 
+// awaitDependents describes the removal of a custom certificate that hosts still need. It fails if one of their orders cannot proceed.
+func awaitDependents(m *pb.Operation, st *inventory.State, hosts *hostcert.Table, name string) error {
+	m.Title = "Removing the custom certificate of " + name
+	for _, host := range hosts.Dependents(name) {
+		m.Message = "waiting for the certificate of " + host
+		ordered := hosts.Of(host).Planned.Name
+		if c := view.SiteCertificate(st, ordered, hosts); c.Reason != "" && !c.Ordering {
+			return certificateStopped(st, ordered, c.Reason)
+		}
+	}
+	return nil
+}
+
 // certificateStopped returns the error for a host that gets no certificate for a reason.
 func certificateStopped(st *inventory.State, host, reason string) error {
 	target := "siteCertificates/" + host
@@ -98,8 +115,8 @@ func certificateStopped(st *inventory.State, host, reason string) error {
 }
 
 // currentCertificate returns the record that the leader renews for a host: its own, or that of its wildcard. It is empty if there is none.
-func currentCertificate(st *inventory.State, host string, wanted []string) *inventory.SiteCertificate {
-	for _, name := range []string{host, inventory.CoveringName(wanted, host)} {
+func currentCertificate(st *inventory.State, host string) *inventory.SiteCertificate {
+	for _, name := range []string{host, hostcert.Wildcard(host)} {
 		if c := st.SiteCertificates.Get(name); c.HasHadCertificate() && c.Unwanted.IsZero() {
 			return c
 		}

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/hostcert"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -222,9 +223,9 @@ func (s *Service) operations(st *inventory.State, now time.Time) (all []*pb.Oper
 			add(drainOperation(name), "nodes", name, api.OperationDrain)
 		}
 	}
-	hosts := st.SiteNames()
-	for _, host := range hosts {
-		add(certificateOperation(host, func(*inventory.State) []string { return hosts }), "siteCertificates", host)
+	hosts := hostcert.New(st, time.Now())
+	for _, host := range st.SiteNames() {
+		add(certificateOperation(host, func(*inventory.State, time.Time) *hostcert.Table { return hosts }), "siteCertificates", host)
 	}
 	if st.Restart.IsUnderWay() {
 		add(restartOperation(), api.OperationRestart)

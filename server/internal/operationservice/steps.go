@@ -9,6 +9,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/change"
+	"github.com/doproxy/doproxy/internal/model/hostcert"
 	"github.com/doproxy/doproxy/internal/model/readiness"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -69,7 +70,7 @@ func inProgress(target, title string) *pb.Operation {
 
 func (s *Service) namedStep(id string) operation {
 	if host, ok := strings.CutPrefix(id, "siteCertificates."); ok {
-		return certificateOperation(host, (*inventory.State).SiteNames)
+		return certificateOperation(host, hostcert.New)
 	}
 	if o := s.parseOperation(id); o != nil {
 		return o

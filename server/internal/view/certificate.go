@@ -6,13 +6,14 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/certificates"
+	"github.com/doproxy/doproxy/internal/model/hostcert"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/condition"
 )
 
 // SiteCertificate describes a host's certificate, which may have no record yet.
-func SiteCertificate(st *inventory.State, name string, wanted []string) *pb.SiteCertificate {
+func SiteCertificate(st *inventory.State, name string, hosts *hostcert.Table) *pb.SiteCertificate {
 	c := cmp.Or(st.SiteCertificates.Get(name), &inventory.SiteCertificate{Name: name})
 	if IsPreviousCA(st, c.OrderedFrom) { // the leader is about to do the same
 		c = new(*c)
@@ -27,18 +28,16 @@ func SiteCertificate(st *inventory.State, name string, wanted []string) *pb.Site
 		IssueTime: api.Timestamp(c.Issued), ExpireTime: api.Timestamp(c.Ends), RetryTime: api.Timestamp(c.RetryAt),
 		RenewalRequested: c.IsRenewalRequested() && c.Unwanted.IsZero(), RevocationPending: len(c.Revocations) > 0,
 	}
-	m.Unconfigured = !slices.Contains(wanted, name)
+	m.Unconfigured = !hosts.IsConfigured(name)
 	if c.Custom {
 		m.Custom, m.Authority = true, certificates.IssuerName(c.Chain)
 	} else if !m.Unconfigured {
 		m.RenewTime = api.Timestamp(c.RenewAt)
 	}
-	if c.Chain == "" {
-		if star := st.SiteCertificates.Get(inventory.CoveringName(wanted, name)); star != nil && star.Chain != "" {
-			m.CoveredBy = star.Name
-			if star.Custom {
-				m.Authority = certificates.IssuerName(star.Chain)
-			}
+	if served := hosts.OfCluster(name).Current; served.Name != name && hosts.IsConfigured(served.Name) {
+		m.CoveredBy = served.Name
+		if served.Kind == hostcert.Custom {
+			m.Authority = certificates.IssuerName(served.Chain)
 		}
 	}
 	for node := range st.Nodes.Values() {
@@ -52,6 +51,9 @@ func SiteCertificate(st *inventory.State, name string, wanted []string) *pb.Site
 	found := slices.DeleteFunc(condition.OfCertificate(st, name), func(c inventory.Condition) bool {
 		return c.Type == certificates.EventSelfSigned || c.Type == certificates.EventRefused
 	})
+	if m.Unconfigured { // it has no order, so only its revocation can fail
+		found = slices.DeleteFunc(found, func(c inventory.Condition) bool { return c.Type != certificates.EventRevocationFailed })
+	}
 	if m.Reason == "" && len(found) > 0 {
 		m.Reason = found[0].Message
 	}

@@ -3,6 +3,7 @@ package warning
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/conflict"
@@ -24,7 +25,7 @@ type Conflicts struct {
 func FindConflicts(ctx context.Context, st *inventory.State, settings *pb.Settings, pools []*inventory.Pool, prefix func(string) string) (
 	*Conflicts, error,
 ) {
-	after := &inventory.State{Pools: st.Pools, Settings: st.Settings, Nodes: st.Nodes, SiteCertificates: st.SiteCertificates}
+	after := &inventory.State{Pools: st.Pools, Settings: st.Settings, Nodes: st.Nodes, Members: st.Members, SiteCertificates: st.SiteCertificates}
 	isNamed := map[string]bool{"": settings != nil}
 	if settings != nil {
 		after.Settings = new(api.SettingsFromProto(settings))
@@ -34,12 +35,13 @@ func FindConflicts(ctx context.Context, st *inventory.State, settings *pb.Settin
 		isNamed[p.Name] = true
 	}
 	found := &Conflicts{named: map[string][]conflict.Conflict{}}
-	all := append(exposures(st, after), conflict.FindAfter(st, after)...)
+	ofHosts, standing := hostCertificates(st, after, time.Now())
+	all := slices.Concat(exposures(st, after), conflict.FindAfter(st, after), ofHosts)
 	if len(all) == 0 {
 		return found, nil
 	}
 	var v api.Violations
-	before, own := conflict.Find(st), scope.Visible(ctx, st)
+	before, own := append(conflict.Find(st), standing...), scope.Visible(ctx, st)
 	for _, c := range all {
 		switch isNew := !slices.Contains(before, c); {
 		case isNew && c.IsFatal && isNamed[c.Pool]:

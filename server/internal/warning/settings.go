@@ -94,18 +94,11 @@ func (w *warningList) https(st *inventory.State, next *inventory.Settings) {
 	if was == nil {
 		return
 	}
-	after := *st
-	after.Settings = next
-	kept := after.SiteNames()
-	dropped := slices.DeleteFunc(st.SiteNames(), func(name string) bool {
-		return slices.Contains(kept, name) || inventory.CoveringName(kept, name) != ""
-	})
 	if is == nil {
-		w.removed("ingress.https", []string{cmp.Or(phrase.ShortList(dropped), "all hosts")},
+		w.removed("ingress.https", []string{cmp.Or(phrase.ShortList(st.SiteNames()), "all hosts")},
 			"automatic HTTPS is turned off for %s: https:// requests fail unless haproxy.certificate covers them")
 		return
 	}
-	w.removed("ingress.https.names", dropped, "the TLS certificate of %s is no longer renewed, and is deleted later")
 	before, now := cmp.Or(was.Directory, inventory.LetsEncrypt), cmp.Or(is.Directory, inventory.LetsEncrypt)
 	if before != now {
 		w.add("ingress.https.directory", fmt.Sprintf("the CA changes from %s to %s: every TLS certificate is ordered again, and clients that do "+
