@@ -1,7 +1,7 @@
 # `make test-release` runs what .ci/run leaves out. The Makefile includes this file. Each part is a target release-NAME.
 
 # The "Release tests" workflow runs these on GitHub.
-HOSTED_PARTS := macos matrices old-releases regressions seeds sites option-pairs race experimental-haproxy
+HOSTED_PARTS := macos matrices old-releases regressions seeds sites certificates option-pairs race experimental-haproxy
 MACHINE_PARTS := faults machines etcd upgrades runbooks live-rehearsal examples
 ALL_PARTS := $(HOSTED_PARTS) $(MACHINE_PARTS)
 PARTS = $(ALL_PARTS)
@@ -35,6 +35,10 @@ release-sites: SEED = 1
 release-sites: PROPERTY_CASES = 2000
 release-sites: haproxy bin/runtests
 	@$(RUNTESTS) -release -suite all -run '^TestGeneratedSites$$' -flags '-rapid.seed=$(SEED) -rapid.nofailfile $(FLAGS)' ./haproxy
+
+release-certificates: SEED = 1
+release-certificates: haproxy bin/runtests
+	@$(RUNTESTS) -release -suite all -run '^TestGeneratedSequences$$' -flags '-sequences.count=500 -sequences.seed=$(SEED) $(FLAGS)' ./test/https
 
 release-option-pairs: haproxy bin/runtests
 	@$(RUNTESTS) -release -suite all -run '^TestOptionPairs$$' -flags '-pairs.count=0 $(FLAGS)' ./haproxy

@@ -23,6 +23,9 @@ func (d *driver) SetCertificates(all []*haproxy.Certificate, report func(map[str
 		}
 	}
 	h.certificates = next
+	if h.onCertificates != nil {
+		h.onCertificates(all)
+	}
 	h.mu.Unlock()
 	report(problems)
 }
@@ -37,4 +40,11 @@ func (h *HAProxy) Certificates() map[string]*haproxy.Certificate {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.certificates
+}
+
+// OnCertificates has a function receive each later set of certificates that the agent gives HAProxy. It must not call h.
+func (h *HAProxy) OnCertificates(receive func([]*haproxy.Certificate)) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.onCertificates = receive
 }

@@ -48,7 +48,8 @@ type HAProxy struct {
 	cut         map[string]bool                 // the droplets that it does not reach
 	isCutOff    bool                            // it reaches none
 
-	certificates map[string]*haproxy.Certificate // by name; never changed in place
+	onCertificates func([]*haproxy.Certificate)
+	certificates   map[string]*haproxy.Certificate // by name; never changed in place
 }
 
 // server is what HAProxy knows of one server. It is guarded by HAProxy.mu.
