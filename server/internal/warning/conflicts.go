@@ -25,7 +25,9 @@ type Conflicts struct {
 func FindConflicts(ctx context.Context, st *inventory.State, settings *pb.Settings, pools []*inventory.Pool, prefix func(string) string) (
 	*Conflicts, error,
 ) {
-	after := &inventory.State{Pools: st.Pools, Settings: st.Settings, Nodes: st.Nodes, Members: st.Members, SiteCertificates: st.SiteCertificates}
+	after := &inventory.State{
+		Pools: st.Pools, Settings: st.Settings, Nodes: st.Nodes, Members: st.Members, SiteCertificates: st.SiteCertificates,
+	}
 	isNamed := map[string]bool{"": settings != nil}
 	if settings != nil {
 		after.Settings = new(api.SettingsFromProto(settings))
