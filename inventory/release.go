@@ -127,6 +127,8 @@ type Boot struct {
 	Message string    `json:"message"`
 	// HasExited means that the application has exited at least once.
 	HasExited bool `json:"exited,omitempty"`
+	// ListensElsewhere means that the application runs, and that Message names the addresses that it listens on instead of its port.
+	ListensElsewhere bool `json:"listens_elsewhere,omitempty"`
 	// Log is an excerpt of the relevant log, once the application has exited, or the boot has failed or is close to its deadline.
 	Log []string `json:"log,omitempty"`
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"path"
 	"regexp"
 	"slices"
@@ -29,6 +30,8 @@ type ContainerBehaviour struct {
 	ExitAfter Duration `json:"exit_after,omitempty"`
 	// ConnectAfter is how long a worker runs before it has connected to its queue.
 	ConnectAfter Duration `json:"connect_after,omitempty"`
+	// Listens is the address on which the unit says that the application listens. Behaviour.NoApp closes the pool's own port.
+	Listens netip.AddrPort `json:"listens,omitzero"`
 	// StopTime is how long the application takes to exit after its stop signal.
 	StopTime Duration `json:"stop_time,omitempty"`
 	// StopSignal is the image's STOPSIGNAL, such as SIGWINCH. The default is SIGTERM.
@@ -169,6 +172,7 @@ func (s *Sim) advanceContainer(d *droplet, now time.Time) {
 	}
 	c.advanceExits(b, now)
 	c.advanceConnection(b, now)
+	c.Status.Listeners = c.listeners(b)
 	if every := time.Duration(b.LogEvery); every > 0 && c.isRunning() {
 		due := int(now.Sub(c.Started) / every)
 		for c.ticks = max(c.ticks, due-unit.MaxLines); c.ticks < due; {
@@ -186,6 +190,13 @@ func (c *container) advanceConnection(b ContainerBehaviour, now time.Time) {
 		c.Status.ConnectSeconds = max(1, int(delay.Seconds()))
 		c.Status.IsUsuallyConnected = true
 	}
+}
+
+func (c *container) listeners(b ContainerBehaviour) []unit.Socket {
+	if !b.Listens.IsValid() || b.FirstUnit || !c.isRunning() {
+		return nil
+	}
+	return []unit.Socket{unit.SocketOf(b.Listens)}
 }
 
 func containerState(d *droplet, now time.Time) unit.State {

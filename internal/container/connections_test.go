@@ -71,3 +71,18 @@ func TestConnectionCountsOnlyAfterAResponse(t *testing.T) {
 	d.remove(sockets + "/tcp")
 	d.await(func(s unit.Status) bool { return !s.IsConnected })
 }
+
+func TestUnitReportsOnlyListeningSockets(t *testing.T) {
+	t.Parallel()
+	d := newDroplet(t, unit.Config{Port: 3000, Command: shell("echo started; await never")})
+	d.boot()
+	d.awaitLine(unit.AppLog, "started")
+	d.awaitState(unit.Running)
+
+	sockets := filepath.Join(strings.TrimSpace(d.read("run/app")), "net")
+	d.check(os.MkdirAll(filepath.Join(d.root, sockets), 0o700))
+	d.write(sockets+"/tcp", "   0: 0100007F:1F90 00000000:0000 0A 00000000:00000000\n   1: 020000C0:A1B2 0500740A:18EB 01 00000000:00000000\n")
+	d.await(func(s unit.Status) bool {
+		return len(s.Listeners) == 1 && s.Listeners[0].Address().String() == "127.0.0.1:8080"
+	})
+}

@@ -25,7 +25,7 @@ func ReportFailingChecks(p *draft.Pool) {
 	var first *inventory.Droplet
 	for _, m := range p.Droplets() {
 		d := m.Droplet
-		if m.IsDropped() || d.Phase != inventory.Booting || d.Status != "active" || d.Reason != "" || d.Boot != nil ||
+		if m.IsDropped() || d.Phase != inventory.Booting || d.Status != "active" || d.Reason != "" || !isContainerUp(d) ||
 			!p.View.Nodes.HasQuorum(d, inventory.Down) || p.View.Nodes.FailedCheck(d) == "" {
 			continue
 		}
@@ -42,7 +42,7 @@ func ReportFailingChecks(p *draft.Pool) {
 		return d.Phase == inventory.Serving && d.TemplateHash == first.TemplateHash
 	}):
 		grace = time.Duration(p.Policy.BootDeadline) / 2
-	case healthcheck.IsConnectError(result):
+	case healthcheck.IsConnectError(result) && first.Boot == nil:
 		grace = connectErrorGrace
 	}
 	if p.Notes.WaitUntil(p.View.RecordedTime(first.Since).Add(grace)) {
@@ -54,10 +54,18 @@ func ReportFailingChecks(p *draft.Pool) {
 			first.Region, conflict.RoutesFix, fix)
 	}
 	backend := p.Record().BackendOf(first).WithDefaults()
+	why := healthcheck.Describe(result, cmp.Or(backend.HealthPort, backend.Port))
+	fix := checkFix(p.Record(), result)
+	if first.Boot != nil { // its message has the fix
+		why = first.Boot.Message
+		fix = "see `doproxy logs --app --pool " + p.Name() + "`"
+	}
 	p.Notes.AddCondition("check failing "+p.Name(), condition.PoolCheckFailing, p.Name(), "", fmt.Sprintf(
-		"pool %s: new droplet %s fails its health check: %s", p.Name(), first.Name,
-		healthcheck.Describe(result, cmp.Or(backend.HealthPort, backend.Port)))).Fix = fix
+		"pool %s: new droplet %s fails its health check: %s", p.Name(), first.Name, why)).Fix = fix
 }
+
+// isContainerUp is false while a droplet's container is known to be starting or crashing, which explains its failing checks.
+func isContainerUp(d *inventory.Droplet) bool { return d.Boot == nil || d.Boot.ListensElsewhere }
 
 // checkFix returns what to look at when a pool's new droplets fail their health check with a result.
 func checkFix(p *inventory.Pool, result string) string {

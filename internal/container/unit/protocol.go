@@ -9,8 +9,9 @@ const Port = 7439
 
 // Version is that of the protocol which new droplets speak. A droplet keeps its unit for life, so a version may only add to the protocol,
 // and clients must support all earlier ones. The first units report no version. Version 2 adds KillApp, version 3 JobPath,
-// version 4 CrashLog and the host scripts, version 5 clean exits and ReleaseStatus.LeftProcesses, and version 6 connections.
-const Version = 6
+// version 4 CrashLog and the host scripts, version 5 clean exits and ReleaseStatus.LeftProcesses, version 6 connections, and version 7
+// Status.Listeners.
+const Version = 7
 
 // A worker's exit with code 0 is clean if it ran for SteadyRun, or did so in one of its two runs before. It restarts after a second, and
 // stays Running and healthy meanwhile. Status.CleanExits counts those of the last CleanExitWindow.
@@ -97,6 +98,8 @@ type Status struct {
 	ConnectSeconds int  `json:"connect_seconds,omitempty"`
 	// IsUsuallyConnected means that it has held one for most of the time that it has run since then. A stop does not change it.
 	IsUsuallyConnected bool `json:"usually_connected,omitempty"`
+	// Listeners are the TCP sockets on which the application listens inside its container.
+	Listeners []Socket `json:"listeners,omitempty"`
 	// OOMKills counts the processes that the kernel killed for lack of memory in the last hour.
 	OOMKills int `json:"oom_kills,omitempty"`
 	// Busy is set while a command runs beside the application. None starts after StopApp, other than the shutdown script.

@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"hash/crc32"
 	"io"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -70,8 +71,8 @@ var (
 	packedScript    = sync.OnceValue(func() string { return pack(zipapp(), gzip.BestCompression) })
 )
 
-// configKey precedes the Config in cloudConfig.
-const configKey = "  - path: /etc/doproxy-container.json\n    permissions: '0600'\n    encoding: gz+b64\n    content: "
+// configKey precedes the Config in cloudConfig. Earlier versions indent it further.
+var configKey = regexp.MustCompile(`- path: /etc/doproxy-container\.json\n +permissions: '0600'\n +encoding: gz\+b64\n +content: `)
 
 // UserData returns the cloud-init configuration that installs and starts the unit. The user's text is encoded, so no YAML parser,
 // template engine or shell interprets it.
@@ -85,8 +86,11 @@ func (c *Config) UserData() string {
 
 // ParseUserData returns the Config in the result of UserData, for simulators. ok is false for any other user data.
 func ParseUserData(userData string) (c Config, ok bool) {
-	_, rest, _ := strings.Cut(userData, configKey)
-	packed, _, _ := strings.Cut(rest, "\n")
+	key := configKey.FindStringIndex(userData)
+	if key == nil {
+		return c, false
+	}
+	packed, _, _ := strings.Cut(userData[key[1]:], "\n")
 	r, err := gzip.NewReader(base64.NewDecoder(base64.StdEncoding, strings.NewReader(packed)))
 	if err != nil {
 		return c, false

@@ -109,6 +109,7 @@ func (in input) reportedBoot(d *inventory.Droplet, o observation) *inventory.Boo
 	s := o.status
 	boot := &inventory.Boot{State: inventory.BootProgressing, HasExited: s.Restarts > 0}
 	check, isRejected := in.rejectedCheck(d)
+	stray := in.strayListeners(d, o)
 	switch {
 	case s.Message != "":
 		boot.Message = sanitize(s.Message)
@@ -122,6 +123,9 @@ func (in input) reportedBoot(d *inventory.Droplet, o observation) *inventory.Boo
 		boot.Message = "the container ran out of memory: " + memoryFix
 	case isRejected && o.rejectedFor() >= rejectionLimit:
 		return &inventory.Boot{State: inventory.BootFailed, Message: describeRejection(check), Log: o.log}
+	case stray != "":
+		boot.Message = stray
+		boot.ListensElsewhere = true
 	case s.Restarts > 0:
 		boot.Message = fmt.Sprintf("the container exited with code %d%s", s.ExitCode, exitHint(s.ExitCode, o.log))
 	case in.isNearDeadline(d) && s.State != unit.Waiting:

@@ -127,15 +127,24 @@ class Host:
                  "--pids-limit=-1", "--sysctl=net.ipv4.ip_unprivileged_port_start=0",  # Docker's defaults, which images expect
                  *process_options(name, command, self.config, self.image), *options, *extra, "--", self.config["image"], *command)
 
-    def connections(self) -> set[tuple[str, str]]:
-        """Returns the local ends of the application's established TCP connections (state 01) on which another address has responded."""
+    def sockets(self, size: int = -1) -> str:
+        """Returns up to `size` characters of each of the application's TCP tables."""
         text = ""
         for name in "tcp", "tcp6":
             with contextlib.suppress(OSError, ValueError):
                 pid = int((self.memory / "app").read_text())
-                text += (memory.PROC / f"{pid}/net/{name}").read_text()
+                with open(memory.PROC / f"{pid}/net/{name}") as file:
+                    text += file.read(size)
+        return text
+
+    def listeners(self) -> list[str]:
+        """Returns the addresses of the listening sockets (state 0A). They come first, and a busy server's whole table is slow to read."""
+        return re.findall(r": (\S+) \S+ 0A ", self.sockets(32000))
+
+    def connections(self) -> set[tuple[str, str]]:
+        """Returns the local ends of the application's established TCP connections (state 01) on which another address has responded."""
         # The tenth field after the state is the delayed ACK timeout, which is 0 until the peer has sent data.
-        return set(re.findall(r": (\w+):(\w+) (?!\1)\S+ 01 (?:\S+ +){9}[1-9]", text))
+        return set(re.findall(r": (\w+):(\w+) (?!\1)\S+ 01 (?:\S+ +){9}[1-9]", self.sockets()))
 
     def attach(self, name: str, log: Log, due_signal: Callable[[], int]) -> int:
         """Runs a created container, and returns its exit code. It sends each signal that due_signal returns, once."""

@@ -15,7 +15,7 @@ from memory import OOMKills
 from options import stop_signal
 from system import JSON, Failure, spawn, write_synced
 
-VERSION = 6  # of the protocol
+VERSION = 7  # of the protocol
 HEALTHY_AFTER = 5  # seconds
 FIRST_DELAY, MAX_DELAY = 1, 15
 STEADY_RUN, CLEAN_EXIT_WINDOW = 3, 180  # seconds; see SteadyRun in protocol.go
@@ -63,7 +63,7 @@ class Unit:
             return {"state": self.state, "message": self.message, "restarts": self.restarts, "exit_code": self.exit_code,
                     "release_id": self.config.get("release_id", ""), "release": self.release, "version": VERSION,
                     "clean_exits": len(self.recent_clean_exits()), "connected": self.connected, "connect_seconds": self.connect_seconds,
-                    "usually_connected": self.connected_lead > 0,
+                    "usually_connected": self.connected_lead > 0, "listeners": self.host.listeners(),
                     "oom_kills": self.oom_kills.poll(), "busy": is_busy or self.shutdowns > 0,
                     "shutting_down": not is_busy and self.shutdowns > 0}
 
