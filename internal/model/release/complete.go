@@ -141,5 +141,13 @@ func UndoAdvice(st *inventory.State, r *inventory.Rollout) string {
 	if IsRollback(st, r) {
 		return "this is already a rollback: `doproxy rollback " + r.Pool + " --to N` selects another generation"
 	}
+	if hasNoWayBack(st, r) {
+		return "no earlier release has served, so apply a fixed template"
+	}
 	return "`doproxy rollback " + r.Pool + "` rolls back" + UndoCaveat(st, r)
+}
+
+// hasNoWayBack reports whether none of the releases before an unfinished rollout has served.
+func hasNoWayBack(st *inventory.State, r *inventory.Rollout) bool {
+	return r.Stable == 0 && LastGood(st, r) == nil
 }

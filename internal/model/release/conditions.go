@@ -87,6 +87,9 @@ func failureFix(st *inventory.State, p *inventory.Pool, r *inventory.Rollout) st
 	if IsRollback(st, r) && p.Template.Source() == "" {
 		return ReturnAdvice(st, r) + ", " + retry
 	}
+	if hasNoWayBack(st, r) {
+		return "apply a fixed template, " + retry
+	}
 	return fmt.Sprintf("apply a fixed template, roll back with `doproxy rollback %s`%s, %s", ownerOfFailure(st, p), UndoCaveat(st, r), retry)
 }
 

@@ -118,6 +118,15 @@ func (s start) endGeneration() *inventory.Generation {
 	return ended
 }
 
+// isStillOnFirstBoot reports whether a container pool still waits for its first healthy droplet, as it does with a wrong port.
+func (s start) isStillOnFirstBoot() bool {
+	p := s.current
+	if p.Template.Container == nil || lastServedBefore(s.st, p.Name, s.last.Generation) != nil {
+		return false
+	}
+	return p.Failures == 0 && !s.hasLastWorked() // after failed creates, hasLastWorked is also false of a pool that has served
+}
+
 // completionOf returns when the generation that ends completed, or zero if it is nothing to roll back to.
 func (s start) completionOf(ended *inventory.Generation) time.Time {
 	p := s.current
@@ -128,6 +137,8 @@ func (s start) completionOf(ended *inventory.Generation) time.Time {
 	case p.IsAwaiting():
 		return time.Time{}
 	case hasFailedToStart && !slices.ContainsFunc(s.st.PoolDroplets(p.Name), hasServed):
+		return time.Time{}
+	case s.isStillOnFirstBoot():
 		return time.Time{}
 	case !ended.Completed.IsZero(), !s.isLastStable():
 		return ended.Completed

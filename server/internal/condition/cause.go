@@ -52,7 +52,8 @@ func addRecentDeploy(st *inventory.State, p *inventory.Pool, c *inventory.Condit
 			what = fmt.Sprintf("generation %d changed only %s", g.Number, changed)
 		}
 		c.Message += "; " + what + " at " + prose.Time(g.Created)
-		if c.Fix != "" && g.Trigger == inventory.TriggerTemplate {
+		canRollBack := g.Trigger == inventory.TriggerTemplate && release.LastGood(st, release.CurrentRollout(st, p)) != nil
+		if c.Fix != "" && canRollBack {
 			c.Fix += "; roll back with " + problem.RollbackCommand(st, p)
 		}
 	}
