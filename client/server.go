@@ -191,6 +191,12 @@ type unreachable struct {
 func (u *unreachable) Error() string              { return u.status.Message() }
 func (u *unreachable) GRPCStatus() *status.Status { return u.status }
 
+// IsAgentMissing reports whether a call failed because the socket of DefaultServer does not exist, as on a workstation.
+func IsAgentMissing(err error) bool {
+	u, ok := errors.AsType[*unreachable](err)
+	return ok && "unix://"+u.target.address == DefaultServer && errors.Is(u.cause, os.ErrNotExist)
+}
+
 // advice is what to try when no node could be reached.
 func (u *unreachable) advice() []string {
 	if u.fix != "" {

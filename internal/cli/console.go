@@ -3,6 +3,7 @@ package cli
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -67,7 +68,12 @@ func (c *Console) IsInteractive() bool {
 func (c *Console) Secret(prompt string) (string, error) { return c.s.ReadSecret(prompt) }
 
 // End returns err, or else an error if any output was lost.
-func (c *Console) End(err error) error { return clierr.WithWriteError(err, c.s.Out.Err()) }
+func (c *Console) End(err error) error {
+	if f, ok := errors.AsType[*Failure](err); ok {
+		c.s.MarkRepeatedLog(f)
+	}
+	return clierr.WithWriteError(err, c.s.Out.Err())
+}
 
 // Folder returns the directory for a cluster's files, next to the contexts file. It may not exist yet.
 func (c *Console) Folder(cluster string) (string, error) {

@@ -68,13 +68,13 @@ Success: shop has 2 droplets, all serving.
 	})
 }
 
-func TestNewPoolThatCrashesEndsWithItsLog(t *testing.T) {
+func TestNewPoolThatCrashesShowsItsLogOnce(t *testing.T) {
 	onDemo(t, 80, func(s *shell) {
 		s.withoutWeb()
 		s.SetContainer("shop:v1", dosim.ContainerBehaviour{ExitCode: 1, Log: "KeyError: 'DATABASE_URL'"})
 		got, _ := s.run("doproxy apply -f " + s.poolFile(shop))
-		if want := "From the log:\n  | KeyError: 'DATABASE_URL'\n"; !strings.HasSuffix(got, want) {
-			s.T().Errorf("the terminal shows:\n%s\nwant it to end with:\n%s", got, want)
+		if want := "  | KeyError: 'DATABASE_URL'\n"; strings.Count(got, want) != 1 {
+			s.T().Errorf("the terminal shows:\n%s\nwant this once:\n%s", got, want)
 		}
 	})
 }

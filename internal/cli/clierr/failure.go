@@ -87,6 +87,8 @@ type Failure struct { //nolint:errname // it is what ends a command, around an e
 	Fix []string
 	// Style is that of the stream that Report writes to.
 	Style output.Style
+	// IsLogShown means that the terminal already shows the error's log.
+	IsLogShown bool
 
 	silent bool // print no message
 }
@@ -238,6 +240,8 @@ const shortLog = 10
 func (f *Failure) arrange(message, log, fixes string) string {
 	const heading = "From the log:\n"
 	switch {
+	case f.IsLogShown && log != "":
+		return message + fixes + "\nThe log is above.\n"
 	case !f.Style.Terminal || log == "":
 		return message + log + fixes
 	case strings.Count(log, "\n") <= shortLog:

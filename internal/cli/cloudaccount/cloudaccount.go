@@ -23,7 +23,7 @@ import (
 )
 
 // LaunchFile is what `doproxy launch` records in a cluster directory.
-const LaunchFile = "launch.json"
+const LaunchFile = session.LaunchFile
 
 // Endpoint is where DigitalOcean's API is, as LaunchFile records it. It is zero except on the simulator.
 type Endpoint struct {

@@ -121,6 +121,7 @@ func (d *Display) ShowLog(heading string, log []string) {
 	}
 	d.line(output.Sanitize(heading))
 	_, _ = io.WriteString(d.s.ErrOut, view.Each(log, output.LogLine))
+	d.s.RememberLog(log)
 }
 
 // erase removes a frame that is no longer true.

@@ -60,6 +60,7 @@ func (s *Session) Fail(err error, fix ...string) *clierr.Failure {
 	}
 	f.Fix = append(f.Fix, fix...)
 	f.Style = s.ErrStyle
+	s.MarkRepeatedLog(f)
 	return f
 }
 

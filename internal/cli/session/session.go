@@ -36,6 +36,8 @@ type Session struct {
 	announced sync.Once
 	// exposures has the warnings about public URLs that were printed, as keys. The value is nil until they are accepted.
 	exposures sync.Map
+	// shownLines has the lines of RememberLog, as keys.
+	shownLines sync.Map
 }
 
 // Run returns a RunE that calls f in a session with an API client. formats lists extra values of -o.
@@ -57,7 +59,7 @@ func (c *CLI) Run(f func(s *Session, args []string) error, formats ...string) fu
 		defer cancel()
 		s.Ctx, s.Out.Done = ctx, ctx.Done()
 		if err = f(s, args); err != nil {
-			err = s.Fail(err)
+			err = s.withUnfinishedLaunch(s.Fail(err))
 		} else {
 			s.refreshContext()
 		}
