@@ -21,3 +21,8 @@ func (n *Node) Connect() *grpc.ClientConn {
 	context.AfterFunc(c.ctx, func() { conn.Close() })
 	return conn
 }
+
+// Dial connects to the node's API whatever the address, as an SSH connection to its socket does.
+func (n *Node) Dial(ctx context.Context, _, _ string) (net.Conn, error) {
+	return n.cluster.network.Dial(ctx, "tcp", n.APIAddress())
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"time"
 
@@ -19,13 +20,18 @@ import (
 // method is a unary method of the API, such as (*client.Client).GetStatus.
 type method[Req, Res any] func(*client.Client, context.Context, *Req, ...grpc.CallOption) (*Res, error)
 
+// dialer connects to a node's sockets, as provision.Remote does.
+type dialer interface {
+	Dial(ctx context.Context, network, address string) (net.Conn, error)
+}
+
 // openAPI returns a client of a node's Unix socket, where it is root. This machine's contexts and environment do not apply.
-func openAPI(r *provision.Remote) (*client.Client, error) {
+func openAPI(r dialer) (*client.Client, error) {
 	return client.Open(client.Options{Context: client.Local, Dial: r.Dial, Getenv: func(string) string { return "" }})
 }
 
 // call calls one method on a node.
-func call[Req, Res any](ctx context.Context, r *provision.Remote, m method[Req, Res], req *Req, options ...grpc.CallOption) (*Res, error) {
+func call[Req, Res any](ctx context.Context, r dialer, m method[Req, Res], req *Req, options ...grpc.CallOption) (*Res, error) {
 	c, err := openAPI(r)
 	if err != nil {
 		return nil, err
@@ -41,7 +47,7 @@ func updateSetting(ctx context.Context, r *provision.Remote, field string, s *pb
 }
 
 // followOperation shows the progress of an operation until it ends.
-func followOperation(ctx context.Context, r *provision.Remote, id string, progress func(string)) (hasSucceeded bool, err error) {
+func followOperation(ctx context.Context, r dialer, id string, progress func(string)) (hasSucceeded bool, err error) {
 	c, err := openAPI(r)
 	if err != nil {
 		return false, err
@@ -59,13 +65,13 @@ func followOperation(ctx context.Context, r *provision.Remote, id string, progre
 }
 
 // membershipOf returns the members of a node's store, or nil if that has no leader.
-func membershipOf(ctx context.Context, r *provision.Remote) *pb.Membership {
+func membershipOf(ctx context.Context, r dialer) *pb.Membership {
 	store, _ := call(ctx, r, (*client.Client).GetStore, &pb.GetStoreRequest{}) // no response is no known leader
 	return store.GetMembership()
 }
 
 // statusOf returns what a node says of its cluster, or nil if it belongs to none yet.
-func statusOf(ctx context.Context, r *provision.Remote) *pb.GetStatusResponse {
+func statusOf(ctx context.Context, r dialer) *pb.GetStatusResponse {
 	s, err := call(ctx, r, (*client.Client).GetStatus, &pb.GetStatusRequest{Events: 1})
 	if err != nil || s.GetUid() == "" {
 		return nil

@@ -56,6 +56,7 @@ The DigitalOcean token comes from DIGITALOCEAN_ACCESS_TOKEN, --token-file or a p
 The command is idempotent: after an interrupt or error, run it again to resume. The cluster
 replaces a lost load balancer automatically. Run the command again to recover the store if
 most of them are lost, or to change --nodes, --size or --image. If all are lost, add --backup.
+Until the first launch has finished, each run also applies FILE to its pools that never served.
 To delete the cluster, run doproxy cluster delete NAME.
 
 With --store etcd, each load balancer also runs an etcd member. Such a cluster fails over

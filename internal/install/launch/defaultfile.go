@@ -8,10 +8,11 @@ import (
 	"github.com/doproxy/doproxy/internal/model/loopback"
 )
 
-// chooseDefaultFile gives a new cluster the working directory's pool file if FILE is omitted, or says why it does not.
+// chooseDefaultFile gives a first launch the working directory's pool file if FILE is omitted, or says why it does not.
 func (pl *planner) chooseDefaultFile(q *request) {
-	isExisting := q.isUndo || q.backup != "" || pl.folder.read().UID != ""
-	if q.file != "" || isExisting {
+	known := pl.folder.read()
+	isFinished := known.UID != "" && known.Unfinished == nil
+	if q.file != "" || q.isUndo || q.backup != "" || isFinished {
 		return
 	}
 	if _, err := os.Stat(config.DefaultPoolFile); err != nil {
@@ -27,9 +28,37 @@ func (pl *planner) chooseDefaultFile(q *request) {
 	q.isDefaultFile = true
 }
 
-// defaultFileObstacle returns why the default file must be named to be used, or "". Without FILE, a script launches only load balancers,
-// whatever its directory contains.
+// defaultFileObstacle returns why the default file must be named to be used, or "".
 func (pl *planner) defaultFileObstacle(q *request) string {
+	known := pl.folder.read()
+	isResumed := known.Unfinished != nil && known.Unfinished.File == absolutePath(config.DefaultPoolFile)
+	if !isResumed {
+		if reason := pl.firstUseObstacle(q); reason != "" {
+			return reason
+		}
+	}
+
+	shared, err := config.LoadShared(config.DefaultPoolFile)
+	switch {
+	case err != nil && isResumed: // the run must end with that error
+		return ""
+	case err != nil:
+		return "while it has errors"
+	case isResumed && shared.DigitalOcean.URL == known.URL:
+		return ""
+	}
+	if api, err := url.Parse(shared.DigitalOcean.URL); err != nil || api.Host != "" && !loopback.IsHost(api.Hostname()) {
+		return "because its digitalocean.url would get your token"
+	}
+	return ""
+}
+
+// firstUseObstacle is defaultFileObstacle for a file that this launch has not used yet. Without FILE, a script launches only load
+// balancers, whatever its directory contains.
+func (pl *planner) firstUseObstacle(q *request) string {
+	if pl.folder.read().UID != "" {
+		return "because the launch did not begin with it"
+	}
 	if q.isAgreed {
 		return "with --yes"
 	}
@@ -40,14 +69,6 @@ func (pl *planner) defaultFileObstacle(q *request) string {
 	mayDiscover := !pl.folder.isKnown() && (len(q.sshKeys) > 0 || pl.folder.hasLoginKey())
 	if mayDiscover {
 		return "with an SSH key that may belong to an existing cluster"
-	}
-
-	shared, err := config.LoadShared(config.DefaultPoolFile)
-	if err != nil {
-		return "while it has errors"
-	}
-	if api, err := url.Parse(shared.DigitalOcean.URL); err != nil || api.Host != "" && !loopback.IsHost(api.Hostname()) {
-		return "because its digitalocean.url would get your token"
 	}
 	return ""
 }

@@ -12,6 +12,7 @@ import (
 // invocation is what all parts of one run share.
 type invocation struct {
 	cluster string // its name
+	file    string // FILE, or the default file if that is used
 	folder  *folder
 	console *cli.Console
 	steps   progress // nil until changes begin

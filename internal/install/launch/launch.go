@@ -42,7 +42,9 @@ func (l *launcher) launch(ctx context.Context, p *plan) error {
 	}
 	if err != nil {
 		f := failure(err)
-		f.Fix = append(f.Fix, "run the same command again to resume: nothing is created twice")
+		if !errors.As(err, new(startError)) {
+			f.Fix = append(f.Fix, "run the same command again to resume: nothing is created twice")
+		}
 		if l.isNew && !hadAddress { // no client can know the address that this would release
 			f.Fix = append(f.Fix, "or remove what was created: `doproxy cluster delete "+l.cluster+"`")
 		}
@@ -85,6 +87,9 @@ func (l *launcher) carryOut(ctx context.Context, p *plan) (*outcome, error) {
 	member, err := l.form(ctx, remotes)
 	if err != nil {
 		return nil, errors.Join(append(remotes.errs, err)...)
+	}
+	if err := l.claimPools(remotes.statuses[member.Name]); err != nil {
+		return nil, err
 	}
 	if err := l.account.writeMarkers(ctx); err != nil {
 		return nil, err
@@ -401,6 +406,9 @@ func (l *launcher) finish(ctx context.Context, member *provision.Remote) (*outco
 	if strings.Contains(address, ":") {
 		out.URL = "http://[" + address + "]/"
 	}
+	if err := l.correctPools(ctx, member, l.correction); err != nil {
+		return out, err
+	}
 	if err := l.applyProject(ctx, member); err != nil {
 		return out, err
 	}
@@ -437,11 +445,14 @@ func (l *launcher) finish(ctx context.Context, member *provision.Remote) (*outco
 		return out, fmt.Errorf("%s is not responding: %w", out.URL, err)
 	}
 	l.steps.Done("address", out.URL)
-	current := statusOf(ctx, member)
+	current, err := l.wait.status(ctx)
+	if err != nil {
+		return out, err
+	}
 	out.addSites(current, known.ReservedIP)
 	checker := sitecheck.Checker{Dial: l.ssh.dial, Address: net.JoinHostPort(address, "80"), Status: current}
 	out.siteWarnings = checker.Warnings(ctx, current.GetPools())
-	return out, nil
+	return out, l.folder.change(func(r *record) { r.Unfinished = nil })
 }
 
 // explain writes an error on one line.

@@ -50,6 +50,8 @@ type spec struct {
 	token   string  // DigitalOcean's
 	program *provision.Program
 
+	correction correction
+
 	hasEtcd  bool // launch installs an etcd member on each load balancer
 	isNew    bool // the cluster did not exist when this run began
 	rebuilds bool // see plan
@@ -99,6 +101,8 @@ type plan struct {
 	// leastPooled and mostPooled bound what the pools of a new cluster cost an hour. They differ with variants, and zero is unknown.
 	leastPooled, mostPooled inventory.MicroDollars
 	monthly                 monthlyCost
+	// sizes has the prices for a correction.
+	sizes inventory.Sizes
 }
 
 // makePlan compares what is wanted with what is there.
@@ -106,7 +110,7 @@ func makePlan(w *spec, r *record, s *observed) (*plan, error) {
 	if err := w.checkEtcd(); err != nil {
 		return nil, err
 	}
-	p := &plan{isPriced: true}
+	p := &plan{isPriced: true, sizes: s.sizes}
 	p.sortDroplets(w.name, r, s.tagged)
 	nodes := w.nodes
 	if nodes == 0 {

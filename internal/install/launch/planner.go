@@ -25,6 +25,7 @@ type planner struct {
 // prepare joins what the flags, the file and the record say.
 func (pl *planner) prepare(ctx context.Context, q *request) error {
 	pl.chooseDefaultFile(q)
+	pl.file = q.file
 	var err error
 	if pl.shared, err = config.LoadShared(q.file); err != nil {
 		return &cli.Failure{Op: op, Err: err, Exit: cli.ExitUsage}
@@ -133,7 +134,9 @@ func (pl *planner) confirmPlan(ctx context.Context, q *request) (*plan, error) {
 	if err != nil {
 		return nil, failure(err)
 	}
-	known := pl.folder.read()
+	if err := pl.planCorrection(ctx, q, p); err != nil {
+		return nil, failure(err)
+	}
 	switch pl.rebuilds = p.rebuilds; {
 	case pl.backup == nil:
 	case !pl.rebuilds:
@@ -144,11 +147,10 @@ func (pl *planner) confirmPlan(ctx context.Context, q *request) (*plan, error) {
 		pl.console.Warnf("%s lacks the recovery data of `backup --secrets`: API tokens are lost, and pools with secrets may be rejected",
 			q.backup)
 	}
-	if known.UID != "" && (len(pl.shared.Pools) > 0 || pl.shared.HasSettings()) {
-		pl.console.Noticef("the cluster already exists and keeps its pools and settings: to change them, run `doproxy apply -f %s`", q.file)
-	}
+	pl.explainFile(p)
 	if !pl.console.IsJSON() {
 		pl.showPlan(p)
+		pl.showCorrection(p)
 	}
 	if q.isDryRun {
 		if pl.console.IsJSON() {
@@ -157,11 +159,7 @@ func (pl *planner) confirmPlan(ctx context.Context, q *request) (*plan, error) {
 		pl.console.Printf("Nothing was changed.\n")
 		return p, nil
 	}
-	if (p.changesAccount() || q.isDefaultFile) && !q.isAgreed {
-		question := "Create these resources?"
-		if len(p.lost) > 0 {
-			question = "Delete " + strings.Join(names(p.lost), ", ") + " and recover the cluster?"
-		}
+	if question := pl.question(q, p); question != "" && !q.isAgreed {
 		if err := pl.console.Agree(op, question, "preview with --dry-run, then add --yes"); err != nil {
 			return nil, err
 		}
@@ -170,6 +168,19 @@ func (pl *planner) confirmPlan(ctx context.Context, q *request) (*plan, error) {
 		return nil, failure(err)
 	}
 	return p, nil
+}
+
+// question returns the prompt that confirms a plan, or "" if it needs none.
+func (pl *planner) question(q *request, p *plan) string {
+	switch {
+	case len(p.lost) > 0:
+		return "Delete " + strings.Join(names(p.lost), ", ") + " and recover the cluster?"
+	case len(pl.correction.changes) > 0:
+		return "Apply these changes?"
+	case p.changesAccount(), q.isDefaultFile && pl.isNew:
+		return "Create these resources?"
+	}
+	return ""
 }
 
 // planLaunch decides what to do, and rejects what would fail. It changes nothing.
@@ -266,6 +277,7 @@ func (pl *planner) begin(p *plan, q *request) error {
 		maps.DeleteFunc(r.Machines, func(name string, m *machineRecord) bool { // lost, and not replaced
 			return m.Droplet != 0 && !slices.Contains(slices.Concat(names(p.keep), names(p.lost), p.create), name)
 		})
+		pl.trackFirstLaunch(r, p)
 		r.URL, r.Allow = pl.shared.DigitalOcean.URL, pl.shared.DigitalOcean.Allow
 		r.IsUndone, r.IsEmptied = false, false // the cluster lives on, so an earlier undo says nothing about its droplets
 	})

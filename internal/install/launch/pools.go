@@ -9,13 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/grpc/codes"
-
-	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/client"
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/fleet"
-	"github.com/doproxy/doproxy/internal/cli"
 	"github.com/doproxy/doproxy/internal/ui/view"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -40,12 +36,6 @@ func poolID(p *pb.Pool) string { return strings.TrimPrefix(p.Name, "pools/") }
 
 // poolObstacle returns why the pool will not get its droplets without the user's help, or nil.
 func poolObstacle(p *pb.Pool) error {
-	if f := p.StartFailure; f != nil && p.Serving == 0 && (p.Starting == 0 || p.CreateBackoff.GetFailures() > 1) {
-		cause := &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonOperationStopped, Subject: p.Name,
-			Message: "pool " + poolID(p) + ": " + f.Message, Metadata: map[string]string{api.MetadataLog: strings.Join(f.Log, "\n")}}
-		return &cli.Failure{Op: op, Err: cause, Fix: []string{fmt.Sprintf(
-			"deploy a fixed image with `doproxy deploy %s IMAGE`; `doproxy rollout status %[1]s` shows this log again", poolID(p))}}
-	}
 	why := fmt.Sprintf("pool %s has %d of %d droplets: %s", poolID(p), p.Serving, p.GetDesired(), p.CreateBackoff.GetMessage())
 	var fix []string
 	switch {
@@ -68,6 +58,9 @@ func (w *waiter) awaitPools(ctx context.Context) error {
 	began := time.Now()
 	for deadline := began.Add(bootTime); ; {
 		s, missing := statusOf(ctx, w.member), []string(nil)
+		if err := w.markServing(s); err != nil {
+			return err
+		}
 		for i := 0; s != nil && i < len(s.Pools); i++ {
 			w.hasPools = true
 			p := s.Pools[i]
@@ -81,14 +74,14 @@ func (w *waiter) awaitPools(ctx context.Context) error {
 				w.steps.Done(place, state)
 				continue
 			}
-			if err := cmp.Or(poolObstacle(p), w.memberObstacle(p, s.Conditions)); err != nil {
+			if err := cmp.Or(w.startObstacle(ctx, p), poolObstacle(p), w.memberObstacle(p, s.Conditions)); err != nil {
 				w.steps.Failed(place, state)
 				return err
 			}
 			if why := cmp.Or(poolDelay(p, s.Conditions), w.bootStep(ctx, p)); why != "" {
 				state += ": " + why
 			}
-			w.showFirstCrash(p)
+			w.showCauses(ctx, p, s.Conditions)
 			if p.CreateBackoff.GetMessage() == "" && p.Starting > 0 && p.Members == nil { // the pool's own boot deadline bounds this
 				deadline = time.Now().Add(bootTime)
 			}

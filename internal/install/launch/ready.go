@@ -8,20 +8,35 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/readiness"
-	"github.com/doproxy/doproxy/internal/remote/provision"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
 // waiter waits until the cluster serves. It uses nothing but the API of one member.
 type waiter struct {
 	*invocation
-	member           *provision.Remote
+	member           dialer
 	isNew, isManaged bool
 
 	hasPools    bool
 	outdated    []*pb.Condition // what has changed since the restored backup
 	unrecovered []string        // the pools that the backup cannot make serve
 	crashed     []string        // the pools whose first crash has been shown
+	explained   []string        // the failing health checks that have been shown
+}
+
+// status returns the cluster's status. It retries, so that a failed call is never taken for a cluster without problems.
+func (w *waiter) status(ctx context.Context) (*pb.GetStatusResponse, error) {
+	for deadline := time.Now().Add(w.reach); ; {
+		if s := statusOf(ctx, w.member); s != nil {
+			return s, nil
+		}
+		if time.Now().After(deadline) {
+			return nil, errors.New("the cluster has stopped reporting its status")
+		}
+		if err := w.pause(ctx); err != nil {
+			return nil, err
+		}
+	}
 }
 
 // awaitReady waits until the load balancers are ready. One that is down in a managed cluster is left to the leader.
@@ -36,8 +51,12 @@ func (w *waiter) awaitReady(ctx context.Context) error {
 
 func (w *waiter) awaitNode(ctx context.Context, name string) error {
 	for deadline := time.Now().Add(w.reach); ; {
+		s, err := w.status(ctx)
+		if err != nil {
+			return err
+		}
 		var node *pb.Node
-		for _, n := range statusOf(ctx, w.member).GetNodes() {
+		for _, n := range s.GetNodes() {
 			if path.Base(n.GetName()) == name {
 				node = n
 			}
@@ -90,8 +109,9 @@ func (w *waiter) awaitVotes(ctx context.Context) error {
 // awaitFirewalls waits until the leader's firewall rules are in effect.
 func (w *waiter) awaitFirewalls(ctx context.Context) error {
 	const place = "pool firewalls"
-	if !w.hasPools || !statusOf(ctx, w.member).GetSettings().GetFirewalls().GetManaged() {
-		return nil
+	s, err := w.status(ctx)
+	if err != nil || !w.hasPools || !s.GetSettings().GetFirewalls().GetManaged() {
+		return err
 	}
 	if _, err := followOperation(ctx, w.member, "settings.firewalls", w.progressOf(place)); err != nil {
 		w.steps.Failed(place, explain(err))

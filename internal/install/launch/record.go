@@ -42,6 +42,8 @@ type record struct {
 	// Founder is the machine that begins the store, from before it does so. UID is the cluster's, once it is there.
 	Founder string `json:"founder,omitempty"`
 	UID     string `json:"uid,omitempty"`
+	// Unfinished is nil once the first launch has ended. Package session reads it too.
+	Unfinished *unfinishedLaunch `json:"unfinished,omitempty"`
 	// IsDiscovered says that the cluster was launched from another machine.
 	IsDiscovered bool `json:"discovered,omitempty"`
 	// IsRebuilding says that all load balancers were lost, and the new ones are not all set up yet.

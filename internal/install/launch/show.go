@@ -70,7 +70,9 @@ func (pl *planner) showPlan(p *plan) {
 		pl.console.Warnf("firewall rules that launch did not create still admit %s to SSH or the API", strings.Join(p.otherAdmins, ", "))
 	}
 	if len(rows) == 0 {
-		pl.console.Printf("Nothing to create.\n")
+		if len(pl.correction.changes) == 0 {
+			pl.console.Printf("Nothing to create.\n")
+		}
 		return
 	}
 	pl.console.Printf("To be created in %s:\n", t.Region)
@@ -161,15 +163,18 @@ type planOutcome struct {
 	Before     int64    `json:"cost_hourly_before_micros"`
 	After      int64    `json:"cost_hourly_after_micros"`
 	Pools      int64    `json:"pools_cost_hourly_micros,omitempty"`
+	// Corrected are the pools of an unfinished launch that the file changes. Pools is then their price.
+	Corrected []string `json:"corrected_pools,omitempty"`
 }
 
 func (w *spec) planJSON(p *plan) planOutcome {
 	t := &w.template
+	_, corrected := w.correction.price(p.sizes)
 	return planOutcome{
 		DryRun: true, Name: w.name, Region: t.Region, Size: t.Size, Image: t.Image, Settings: p.settings,
 		Keep: names(p.keep), Create: append([]string{}, p.create...), Firewall: p.firewall != nil, ReservedIP: p.reserve,
 		Recovers: len(p.recoverFrom) > 0 || p.rebuilds, Before: int64(p.before), After: int64(p.after), Delete: names(p.lost),
-		Pools: int64(p.mostPooled),
+		Pools: int64(cmp.Or(p.mostPooled, corrected)), Corrected: w.correction.poolNames(),
 	}
 }
 

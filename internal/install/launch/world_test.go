@@ -313,7 +313,7 @@ func (w *world) dial(ctx context.Context, network, address string) (net.Conn, er
 	}
 	host, port, err := net.SplitHostPort(address)
 	if err != nil || network == "unix" {
-		return nil, fmt.Errorf("there is no %s", address)
+		return nil, fmt.Errorf("there is no %s: %w", address, os.ErrNotExist)
 	}
 	if port == "22" && w.dropsSSH.Load() {
 		return nil, &net.OpError{Op: "dial", Err: os.ErrDeadlineExceeded}
@@ -387,6 +387,8 @@ type shell struct {
 	staleLeads  int // how often a leader still responds although it has no quorum
 	recovered   string
 	rejoined    int
+	// onStatus, unless it is nil, precedes each GetStatus and may fail it. It is called with mu held.
+	onStatus func() error
 }
 
 type fakeMachine struct {
@@ -630,6 +632,11 @@ type fakeCluster struct {
 func (f *fakeCluster) GetStatus(context.Context, *doproxyv1.GetStatusRequest) (*doproxyv1.GetStatusResponse, error) {
 	f.s.mu.Lock()
 	defer f.s.mu.Unlock()
+	if f.s.onStatus != nil {
+		if err := f.s.onStatus(); err != nil {
+			return nil, err
+		}
+	}
 	status := &doproxyv1.GetStatusResponse{Uid: testUID, Settings: f.s.settings, Pause: f.s.pause.Load()}
 	if f.s.founded > 1 && f.s.wasLost && !f.s.isRebuilt {
 		status.Uid = "01NEWUID"

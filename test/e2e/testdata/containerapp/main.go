@@ -1,5 +1,5 @@
 // Command containerapp is the application in the images of TestContainers. Its argument is serve, migrate, work, idle, console, dial,
-// detach or sleep. It needs an init process, stops on SIGQUIT, and listens on its host name, as Next.js does.
+// detach, api or sleep. It needs an init process, stops on SIGQUIT, and listens on its host name, as Next.js does.
 package main
 
 import (
@@ -55,6 +55,8 @@ func main() {
 	switch role {
 	case "migrate":
 		return
+	case "api":
+		go serveAPI()
 	case "idle":
 		fmt.Println("idle")
 	case "serve":
@@ -64,6 +66,19 @@ func main() {
 	}
 	<-stop
 	report(role + " stopped")
+}
+
+// serveAPI needs the right password, ignores $PORT, and has nothing at /.
+func serveAPI() {
+	if password := os.Getenv("PASSWORD"); password != "swordfish" {
+		log.Fatal("fatal: the database rejects password ", password)
+	}
+	listener, err := net.Listen("tcp4", os.Getenv("BIND")+":8080")
+	if err != nil {
+		log.Fatal(err)
+	}
+	http.HandleFunc("/up", serve)
+	log.Fatal(http.Serve(listener, nil))
 }
 
 // console prints what it was given, and returns the exit code.
