@@ -93,14 +93,14 @@ func countProofs(p *draft.Pool) (n int) {
 	return n + dependent
 }
 
-// failsAfterRelease reports whether most of the pool went down within an hour after a new template was rolled out.
+// failsAfterRelease reports whether most of the pool went down within an hour after a new template replaced one that had served.
 func failsAfterRelease(p *draft.Pool) bool {
 	r := p.Rollout()
 	if r == nil || release.IsInProgress(r) || p.Record().FailingSince.Sub(r.Since) > time.Hour {
 		return false
 	}
 	g := p.View.State.Generation(p.Name(), r.Generation)
-	return g != nil && g.Trigger == inventory.TriggerTemplate
+	return g != nil && g.Trigger == inventory.TriggerTemplate && release.LastGood(p.View.State, r) != nil
 }
 
 // reportPanic reports that nothing is replaced although droplets are down.

@@ -2,6 +2,7 @@ package session
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -25,6 +26,7 @@ func (s *Session) withUnfinishedLaunch(f *clierr.Failure) *clierr.Failure {
 	var fixes []string
 	for _, cluster := range clusters {
 		var record struct {
+			Nodes      int
 			Undone     bool
 			Unfinished *struct{ File string }
 		}
@@ -32,8 +34,8 @@ func (s *Session) withUnfinishedLaunch(f *clierr.Failure) *clierr.Failure {
 		if json.Unmarshal(data, &record) != nil || record.Unfinished == nil || record.Undone {
 			continue
 		}
-		command := strings.TrimSpace("doproxy launch --name " + cluster.Name() + " " + record.Unfinished.File)
-		fixes = append(fixes, "the launch of the cluster "+cluster.Name()+" is unfinished: unless it is still running, resume it with `"+command+"`")
+		command := strings.TrimSpace(fmt.Sprintf("doproxy launch --name %s --nodes %d %s", cluster.Name(), record.Nodes, record.Unfinished.File))
+		fixes = append(fixes, "a launch is unfinished: unless it is still running, resume it with `"+command+"`")
 	}
 	if len(fixes) > 0 {
 		f.Fix = fixes

@@ -62,7 +62,7 @@ func (w *waiter) showFailingCheck(ctx context.Context, p *pb.Pool, conditions []
 // correctionFix says how a corrected file reaches a pool.
 func (w *waiter) correctionFix(ctx context.Context, p *pb.Pool) string {
 	if first := w.folder.read().Unfinished; first != nil && w.file != "" {
-		if why, err := first.whyKept(ctx, w.member, poolID(p), p); why == "" && err == nil {
+		if why, _ := first.whyKept(ctx, w.member, poolID(p), p); why == "" { // after an error, the next run decides
 			return "correct " + w.file + " or the files that it names, and run the same command again"
 		}
 	}

@@ -176,6 +176,6 @@ func TestStatusNamesAnInterruptedLaunch(t *testing.T) {
 	w.run(ctx, "--yes", file)
 
 	_, errs, _ = w.doproxy(t.Context(), "status")
-	checkCount(t, errs, "is unfinished: unless it is still running, resume it with `doproxy launch --name doproxy "+file+"`", 1)
+	checkCount(t, errs, "is unfinished: unless it is still running, resume it with `doproxy launch --name doproxy --nodes 3 "+file+"`", 1)
 	checkCount(t, errs, "systemctl", 0)
 }
