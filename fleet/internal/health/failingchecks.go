@@ -55,7 +55,6 @@ func ReportFailingChecks(p *draft.Pool) {
 	}
 	backend := p.Record().BackendOf(first).WithDefaults()
 	why := healthcheck.Describe(result, cmp.Or(backend.HealthPort, backend.Port))
-	fix := checkFix(p.Record(), result)
 	if first.Boot != nil { // its message has the fix
 		why = first.Boot.Message
 		fix = "see `doproxy logs --app --pool " + p.Name() + "`"

@@ -175,7 +175,7 @@ func (c correction) poolNames() []string {
 	return lists.Map(c.changes, func(result *pb.PoolChange) string { return poolID(result.GetPool()) })
 }
 
-// price returns the range of the hourly cost of the changed pools, or zeros if a price is unknown.
+// price returns the range of the changed pools' cost at the prices of sizes, or zeros if a price is unknown.
 func (c correction) price(sizes inventory.Sizes) (least, most inventory.MicroDollars) {
 	return c.asSpec().pricePools(sizes)
 }

@@ -52,7 +52,8 @@ func (pl *planner) showCorrection(p *plan) {
 
 	droplets := c.asSpec().wantedDroplets()
 	least, most := c.price(p.sizes)
-	price := cli.Cost(most)
+	_, monthly := c.price(p.monthlySizes)
+	price := cli.Cost(most, monthly)
 	if most == 0 && droplets > 0 {
 		price = "not known"
 	} else if least < most {

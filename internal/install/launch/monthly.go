@@ -12,11 +12,7 @@ type monthlyCost struct{ before, after, mostPooled inventory.MicroDollars }
 
 // priceMonth returns the plan's cost at the sizes' monthly prices.
 func (p *plan) priceMonth(w *spec, s *observed, nodes int) (cost monthlyCost) {
-	prices := map[string]inventory.MicroDollars{}
-	for size, hourly := range s.sizes.Prices {
-		prices[size] = cmp.Or(s.monthly[size], hourly*view.MonthHours)
-	}
-
+	prices := s.monthlyPrices()
 	for _, d := range p.keep {
 		cost.before += cmp.Or(prices[d.Size], d.PriceHourly*view.MonthHours)
 	}
@@ -29,4 +25,13 @@ func (p *plan) priceMonth(w *spec, s *observed, nodes int) (cost monthlyCost) {
 		_, cost.mostPooled = w.pricePools(inventory.Sizes{Prices: prices})
 	}
 	return cost
+}
+
+// monthlyPrices returns what each size costs a month.
+func (s *observed) monthlyPrices() map[string]inventory.MicroDollars {
+	prices := map[string]inventory.MicroDollars{}
+	for size, hourly := range s.sizes.Prices {
+		prices[size] = cmp.Or(s.monthly[size], hourly*view.MonthHours)
+	}
+	return prices
 }

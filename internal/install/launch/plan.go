@@ -101,8 +101,8 @@ type plan struct {
 	// leastPooled and mostPooled bound what the pools of a new cluster cost an hour. They differ with variants, and zero is unknown.
 	leastPooled, mostPooled inventory.MicroDollars
 	monthly                 monthlyCost
-	// sizes has the prices for a correction.
-	sizes inventory.Sizes
+	// sizes and monthlySizes have the hourly and the monthly prices for a correction.
+	sizes, monthlySizes inventory.Sizes
 }
 
 // makePlan compares what is wanted with what is there.
@@ -110,7 +110,7 @@ func makePlan(w *spec, r *record, s *observed) (*plan, error) {
 	if err := w.checkEtcd(); err != nil {
 		return nil, err
 	}
-	p := &plan{isPriced: true, sizes: s.sizes}
+	p := &plan{isPriced: true, sizes: s.sizes, monthlySizes: inventory.Sizes{Prices: s.monthlyPrices()}}
 	p.sortDroplets(w.name, r, s.tagged)
 	nodes := w.nodes
 	if nodes == 0 {
