@@ -184,7 +184,7 @@ func (s *etcdSite) undisturbed(name string, change func()) {
 
 // checkConfinement checks who can use a member, and that Debian's package leaves it alone.
 func (s *etcdSite) checkConfinement(d dosim.DropletView) {
-	const curl = "cd /etc/doproxy-etcd; curl -s -o /dev/null -w '%{http_code}' --max-time 5 --cacert ca.crt "
+	const curl = "cd /etc/doproxy-etcd; curl -s --http1.1 -o /dev/null -w '%{http_code}' --max-time 5 --cacert ca.crt "
 	for _, port := range []string{":2379", ":2380"} {
 		url := "https://" + d.Address + port + "/version"
 		s.wantIn(s.shell(d.ID, curl+"--cert client.crt --key client.key "+url), "200")
