@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory/secret"
 )
 
@@ -34,8 +35,20 @@ func notifyReady(ctx context.Context) error {
 func isShuttingDown(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	state, _ := exec.CommandContext(ctx, "systemctl", "is-system-running").Output() // it fails in all states but one
-	return strings.TrimSpace(string(state)) == "stopping"
+	return readSystemState(ctx) == "stopping"
+}
+
+// readSystemState returns systemd's state, or "". After the agent, systemd signals the unit's other processes, which can kill a systemctl
+// that has just started.
+func readSystemState(ctx context.Context) string {
+	for {
+		cmd := exec.CommandContext(ctx, "systemctl", "is-system-running")
+		state, _ := cmd.Output() // it fails in all states but one
+		wasKilled := cmd.ProcessState != nil && !cmd.ProcessState.Exited()
+		if !wasKilled || timing.Sleep(ctx, 20*time.Millisecond) != nil {
+			return strings.TrimSpace(string(state))
+		}
+	}
 }
 
 // newLogger returns the logger of a node's agent, which writes lines to stderr. systemd's journal gets the priority before
