@@ -32,6 +32,8 @@ func TestLaunchOnEtcd(t *testing.T) {
 	s.enableHTTPS()
 	originals := s.balancers()
 	s.wantIn(s.shell(originals[0].ID, s.guide("Launch a cluster", 1)), "/doproxy/default/election/leader")
+	s.wantIn(s.must("cluster", "member", "list"), originals[0].Name)
+	s.wantIn(s.must("store", "status"), "256")
 	s.checkConfinement(originals[0])
 	s.underLoad("scale", s.scaleWithGrpcurl)
 
@@ -50,9 +52,7 @@ func TestLaunchOnEtcd(t *testing.T) {
 		s.must("node", "restart", "--all", "--yes")
 		s.must("upgrade", "--min-healthy=1s", s.write("next", fileText(t, program(t, "doproxy"))+"next"))
 	})
-	for _, d := range s.balancers() {
-		s.underLoad("reboot "+d.Name, func() { s.reboot(d) })
-	}
+	s.rebootInTurn()
 	s.deleteCluster(before)
 }
 
@@ -245,8 +245,23 @@ func (s *etcdSite) checkMembers(count int) {
 	}
 }
 
-func (s *etcdSite) reboot(d dosim.DropletView) {
-	if err := s.cloud.Machine(d.ID).Reboot(s.t.Context()); err != nil {
+// rebootInTurn reboots the holder without a drain, so that its agent needs etcd during the shutdown. That is the fourth failover, and
+// ingress.hold_down would delay a fifth, so the others are drained as the manual says.
+func (s *etcdSite) rebootInTurn() {
+	holder := s.holder(s.address)
+	s.underLoad("reboot the holder", func() { s.reboot(holder) })
+
+	for _, d := range slices.DeleteFunc(s.balancers(), func(d dosim.DropletView) bool { return d.ID == holder }) {
+		s.underLoad("reboot "+d.Name, func() {
+			s.must("node", "drain", d.Name)
+			s.reboot(d.ID)
+			s.must("node", "undrain", d.Name)
+		})
+	}
+}
+
+func (s *etcdSite) reboot(droplet int) {
+	if err := s.cloud.Machine(droplet).Reboot(s.t.Context()); err != nil {
 		s.t.Fatal(err)
 	}
 	s.checkMembers(3)
