@@ -240,7 +240,7 @@ func (l *laptop) interrupt(words string, args ...string) {
 	}
 }
 
-// addHTTPS gives the pool of a file a host name, adds the guide's line with the test's CA, and applies the file.
+// addHTTPS adds the guide's lines to a file, with the site's name and the test's CA, and applies it.
 func (l *laptop) addHTTPS(file string, ca *hubCA) {
 	l.t.Helper()
 	var all struct {
@@ -253,6 +253,7 @@ func (l *laptop) addHTTPS(file string, ca *hubCA) {
 			l.t.Fatal(err)
 		}
 	}
+	all.Ingress["https"]["names"] = []string{site} // the pool has no hosts, so that it also serves the bare address
 	all.Ingress["https"]["directory"], all.Ingress["https"]["directory_ca"] = ca.directory, ca.serverPEM
 	text, err := yaml.Marshal(all)
 	if err != nil {
