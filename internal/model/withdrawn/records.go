@@ -55,6 +55,13 @@ func RecordAccess(st *inventory.State, p, next *inventory.Pool, isByAdmin bool) 
 // value back, and a file then replaces it.
 func RecordSecrets(records []inventory.Withdrawal, replaced Hashes, isByCommand bool) []inventory.Withdrawal {
 	next := ForgetSecrets(records, replaced)
+	for i, w := range next {
+		isEarlierValue := Credential{Kind: w.Kind}.IsEncrypted() && replaced[w.Name] != nil
+		if isByCommand && isEarlierValue { // any older file would undo the command
+			next[i].IsBinding = true
+		}
+	}
+
 	for name, hashes := range lists.ByKey(replaced) {
 		wasBinding := slices.ContainsFunc(records, func(w inventory.Withdrawal) bool { return w.IsBinding && slices.Contains(hashes, w.Hash) })
 		record := inventory.Withdrawal{Kind: Secret, Name: name, Hash: hashes[0], IsBinding: isByCommand || wasBinding}

@@ -83,3 +83,16 @@ func TestFileKeepsRecordBinding(t *testing.T) {
 		t.Errorf("records (-want +got):\n%s", diff)
 	}
 }
+
+func TestCommandWithdrawsTheValuesThatFilesReplaced(t *testing.T) {
+	byFile := withdrawn.RecordSecrets(nil, withdrawn.Hashes{"DB": {"first"}, "MAIL": {"other"}}, false)
+	got := withdrawn.RecordSecrets(byFile, withdrawn.Hashes{"DB": {"second"}}, true)
+	want := []inventory.Withdrawal{
+		{Kind: withdrawn.Secret, Name: "DB", Hash: "first", IsBinding: true},
+		{Kind: withdrawn.Secret, Name: "MAIL", Hash: "other"},
+		{Kind: withdrawn.Secret, Name: "DB", Hash: "second", IsBinding: true},
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("records (-want +got):\n%s", diff)
+	}
+}
