@@ -64,7 +64,7 @@ func (p *planner) reportHosts() {
 
 		found := p.condition(kind, host, host+" "+problem.Text())
 		found.Fix = hostcert.Fix
-		if p.hosts.IsCovered(host) {
+		if p.hosts.Of(host).Planned.Kind == hostcert.Automatic {
 			found.Fix = "a new one is being ordered: see `doproxy https list`"
 		}
 	}

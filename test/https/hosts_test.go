@@ -178,6 +178,7 @@ func TestUnlistedHostIsAProblem(t *testing.T) {
 		c.applySite("", backend)
 		c.expectText("certificate of example.org is no longer renewed", c.applySite("names: [example.com]", backend)...)
 		c.expectText("warning https.uncovered", c.output("status"))
+		c.expectText("list the name in ingress.https.names", c.output("status"))
 		c.expectPages()
 
 		for range 2 { // the second week ends the life of an ordinary tombstone
