@@ -354,9 +354,6 @@ type Rollout struct {
 	// The generation that UndoRollout rolls back to by default. 0 if such a request would be
 	// rejected.
 	UndoGeneration int64 `protobuf:"varint,19,opt,name=undo_generation,json=undoGeneration,proto3" json:"undo_generation,omitempty"`
-	// A remark in parentheses that names the secrets and access which a rollback to undo_generation
-	// would bring back, to follow a recommendation of it. Empty if there are none.
-	UndoCaveat string `protobuf:"bytes,43,opt,name=undo_caveat,json=undoCaveat,proto3" json:"undo_caveat,omitempty"`
 	// The first 20 droplets that are outdated and protected.
 	ProtectedDroplets []string `protobuf:"bytes,20,rep,name=protected_droplets,json=protectedDroplets,proto3" json:"protected_droplets,omitempty"`
 	// The generation used for new droplets, other than the few that test the rollout. It is the
@@ -373,7 +370,10 @@ type Rollout struct {
 	// an earlier generation that had ended shows "replaced", without droplet counts.
 	State string `protobuf:"bytes,41,opt,name=state,proto3" json:"state,omitempty"`
 	// The operation to watch. Set only in the response of ResumeRollout and PromoteRollout.
-	Operation     *string `protobuf:"bytes,42,opt,name=operation,proto3,oneof" json:"operation,omitempty"`
+	Operation *string `protobuf:"bytes,42,opt,name=operation,proto3,oneof" json:"operation,omitempty"`
+	// A remark in parentheses that names the secrets and access which a rollback to undo_generation
+	// would bring back, to follow a recommendation of it. Empty if there are none.
+	UndoCaveat    string `protobuf:"bytes,43,opt,name=undo_caveat,json=undoCaveat,proto3" json:"undo_caveat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -548,13 +548,6 @@ func (x *Rollout) GetUndoGeneration() int64 {
 	return 0
 }
 
-func (x *Rollout) GetUndoCaveat() string {
-	if x != nil {
-		return x.UndoCaveat
-	}
-	return ""
-}
-
 func (x *Rollout) GetProtectedDroplets() []string {
 	if x != nil {
 		return x.ProtectedDroplets
@@ -593,6 +586,13 @@ func (x *Rollout) GetState() string {
 func (x *Rollout) GetOperation() string {
 	if x != nil && x.Operation != nil {
 		return *x.Operation
+	}
+	return ""
+}
+
+func (x *Rollout) GetUndoCaveat() string {
+	if x != nil {
+		return x.UndoCaveat
 	}
 	return ""
 }
@@ -1298,16 +1298,16 @@ const file_doproxy_v1_rollout_proto_rawDesc = "" +
 	"\boutdated\x18\x10 \x01(\x05B\x03\xe0A\x03R\boutdated\x12!\n" +
 	"\tprotected\x18\x11 \x01(\x05B\x03\xe0A\x03R\tprotected\x12\x1d\n" +
 	"\aleaving\x18\x12 \x01(\x05B\x03\xe0A\x03R\aleaving\x12,\n" +
-	"\x0fundo_generation\x18\x13 \x01(\x03B\x03\xe0A\x03R\x0eundoGeneration\x12$\n" +
-	"\vundo_caveat\x18+ \x01(\tB\x03\xe0A\x03R\n" +
-	"undoCaveat\x12F\n" +
+	"\x0fundo_generation\x18\x13 \x01(\x03B\x03\xe0A\x03R\x0eundoGeneration\x12F\n" +
 	"\x12protected_droplets\x18\x14 \x03(\tB\x17\xe0A\x03\xfaA\x11\n" +
 	"\x0fdoproxy/DropletR\x11protectedDroplets\x12,\n" +
 	"\x0fnext_generation\x18\x15 \x01(\x03B\x03\xe0A\x03R\x0enextGeneration\x127\n" +
 	"\x15release_command_state\x18\x1e \x01(\tB\x03\xe0A\x03R\x13releaseCommandState\x12B\n" +
 	"\rstart_failure\x18\x1f \x01(\v2\x18.doproxy.v1.StartFailureB\x03\xe0A\x03R\fstartFailure\x12\x19\n" +
 	"\x05state\x18) \x01(\tB\x03\xe0A\x03R\x05state\x12&\n" +
-	"\toperation\x18* \x01(\tB\x03\xe0A\x03H\x00R\toperation\x88\x01\x01:=\xeaA:\n" +
+	"\toperation\x18* \x01(\tB\x03\xe0A\x03H\x00R\toperation\x88\x01\x01\x12$\n" +
+	"\vundo_caveat\x18+ \x01(\tB\x03\xe0A\x03R\n" +
+	"undoCaveat:=\xeaA:\n" +
 	"\x0fdoproxy/Rollout\x12\x14pools/{pool}/rollout*\brollouts2\arolloutB\f\n" +
 	"\n" +
 	"_operation\"e\n" +

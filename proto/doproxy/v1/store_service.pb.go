@@ -187,7 +187,7 @@ func (x *Store) GetEtcd() *EtcdStatus {
 // An etcd cluster, as one node finds it by asking each of its etcd.endpoints.
 type EtcdStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The members, sorted by name, and the endpoints that lead to no known member.
+	// The members, sorted by name, and the endpoints that match no known member.
 	Members []*EtcdMember `protobuf:"bytes,1,rep,name=members,proto3" json:"members,omitempty"`
 	// Whether a member that responded has a leader.
 	Quorum bool `protobuf:"varint,2,opt,name=quorum,proto3" json:"quorum,omitempty"`
