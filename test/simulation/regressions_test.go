@@ -83,7 +83,7 @@ var regressions = []regression{
 	}},
 	{"recovery_loses_certificates", 3003000, "runbooks,certificates", []edit{
 		{"node/heldcertificates.go", "} else if h.isUnwanted {", "} else {"},
-		{"node/certificates.go", "; !isCovered {", "; !isCovered && false {"},
+		{"node/certificates.go", "if !c.holdsWildcardFor(name) {", "if false {"},
 	}},
 	{"lost_incident_stays_open", 3003100, "runbooks,incidents", []edit{
 		{"internal/controller/incident/ledger.go", "len(due) == 0", "true"},

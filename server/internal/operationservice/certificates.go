@@ -60,29 +60,36 @@ func certificateOperation(host string, tables func(*inventory.State, time.Time) 
 			}
 			return m, failAt, err
 		}
-		isRequested := hasRenewalRequest(st, host)
-		authority := certificates.AuthorityName(view.ConfiguredCA(st))
-		current := currentCertificate(st, host)
-		switch {
-		case !hosts.IsConfigured(host) && !isRequested:
-			return m, next, &api.Error{Code: codes.Aborted, Reason: api.ReasonOverridden, Subject: m.Target,
-				Message: "the certificate for " + host + " is no longer configured"}
-		case c.Ordering:
-			m.Message = "ordered from " + authority
-		case c.Reason != "" && !isReplacingExpiring(st, stored, now):
-			m.Message = "no order is in progress"
-			return m, next, certificateStopped(st, host, c.Reason)
-		case c.CoveredBy == "" && c.IssueTime == nil, c.RenewalRequested, view.IsPreviousCA(st, current.Directory):
-			m.Message = "waiting to order from " + authority
-		case c.CoveredBy == "" && !c.Served, c.RenewTime != nil && len(c.Nodes) < runningNodes(st):
-			m.Message = fmt.Sprintf("issued, on %d of %d nodes", len(c.Nodes), st.Nodes.Len())
-		case c.RevocationPending:
-			m.Message = "revoking the previous certificate"
-		default:
-			m.State = pb.Operation_STATE_SUCCEEDED
-		}
-		return m, next, nil
+		return m, next, awaitOrder(m, st, c, now)
 	}
+}
+
+// awaitOrder describes the order of an automatic certificate. It fails if the order cannot proceed.
+func awaitOrder(m *pb.Operation, st *inventory.State, c *pb.SiteCertificate, now time.Time) error {
+	host := c.Host
+	stored := st.SiteCertificates.Get(host)
+	isRequested := hasRenewalRequest(st, host)
+	authority := certificates.AuthorityName(view.ConfiguredCA(st))
+	current := currentCertificate(st, host)
+	switch {
+	case c.Unconfigured && !isRequested:
+		return &api.Error{Code: codes.Aborted, Reason: api.ReasonOverridden, Subject: m.Target,
+			Message: "the certificate for " + host + " is no longer configured"}
+	case c.Ordering:
+		m.Message = "ordered from " + authority
+	case c.Reason != "" && !isReplacingExpiring(st, stored, now):
+		m.Message = "no order is in progress"
+		return certificateStopped(st, host, c.Reason)
+	case c.CoveredBy == "" && c.IssueTime == nil, c.RenewalRequested, view.IsPreviousCA(st, current.Directory):
+		m.Message = "waiting to order from " + authority
+	case c.CoveredBy == "" && !c.Served, c.RenewTime != nil && len(c.Nodes) < runningNodes(st):
+		m.Message = fmt.Sprintf("issued, on %d of %d nodes", len(c.Nodes), st.Nodes.Len())
+	case c.RevocationPending:
+		m.Message = "revoking the previous certificate"
+	default:
+		m.State = pb.Operation_STATE_SUCCEEDED
+	}
+	return nil
 }
 
 // awaitDependents describes the removal of a custom certificate that hosts still need. It fails if one of their orders cannot proceed.

@@ -40,24 +40,35 @@ func SiteCertificate(st *inventory.State, name string, hosts *hostcert.Table) *p
 			m.Authority = certificates.IssuerName(served.Chain)
 		}
 	}
+	m.Nodes = nodesWithCertificate(st, c)
+	m.Reason = cmp.Or(m.Reason, reportedFailure(st, m))
+	return m
+}
+
+func nodesWithCertificate(st *inventory.State, c *inventory.SiteCertificate) (names []string) {
 	for node := range st.Nodes.Values() {
-		if c.Chain != "" && node.HasCertificate(name, c.Number) {
-			m.Nodes = append(m.Nodes, api.NodeName(node.Name))
+		if c.Chain != "" && node.HasCertificate(c.Name, c.Number) {
+			names = append(names, api.NodeName(node.Name))
 		}
 	}
-	slices.Sort(m.Nodes)
+	slices.Sort(names)
+	return names
+}
+
+// reportedFailure returns what the leader reports about a certificate's order or revocation, or "".
+func reportedFailure(st *inventory.State, m *pb.SiteCertificate) string {
 	// The self-signed fallback is not a failure: it is also served while an order is queued. The record knows better than
 	// the report whether an order has failed.
-	found := slices.DeleteFunc(condition.OfCertificate(st, name), func(c inventory.Condition) bool {
+	found := slices.DeleteFunc(condition.OfCertificate(st, m.Host), func(c inventory.Condition) bool {
 		return c.Type == certificates.EventSelfSigned || c.Type == certificates.EventRefused
 	})
 	if m.Unconfigured { // it has no order, so only its revocation can fail
 		found = slices.DeleteFunc(found, func(c inventory.Condition) bool { return c.Type != certificates.EventRevocationFailed })
 	}
-	if m.Reason == "" && len(found) > 0 {
-		m.Reason = found[0].Message
+	if len(found) == 0 {
+		return ""
 	}
-	return m
+	return found[0].Message
 }
 
 // ConfiguredCA returns the directory of the CA from which certificates are ordered, or "" if none are.
