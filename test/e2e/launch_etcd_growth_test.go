@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// fastHour stands for an hour, both in etcd's retention and in the rate of writes.
-	fastHour = 10 * time.Second
+	// fastRetention stands for an hour, both in etcd's retention and in the rate of writes.
+	fastRetention = 10 * time.Second
 	// samplesPerSecond is about how many bytes the nodes write for one autoscaled pool.
 	samplesPerSecond = 1000
 )
@@ -34,7 +34,7 @@ func TestLaunchedEtcdGrowth(t *testing.T) {
 	s := newEtcdSite(t)
 	s.launch()
 	for _, d := range s.balancers() {
-		s.shell(d.ID, "sed -i s/RETENTION=1h/RETENTION="+fastHour.String()+"/ /etc/systemd/system/doproxy-etcd.service && "+
+		s.shell(d.ID, "sed -i s/RETENTION=1h/RETENTION="+fastRetention.String()+"/ /etc/systemd/system/doproxy-etcd.service && "+
 			"systemctl daemon-reload && systemctl restart doproxy-etcd")
 		s.awaitShell(d.ID, "etcdctl endpoint health --cluster")
 	}
@@ -63,7 +63,7 @@ func TestLaunchedEtcdGrowth(t *testing.T) {
 
 func writeHourOfSamples(t *testing.T, etcd *clientv3.Client) {
 	const batch = 36
-	ticker := time.NewTicker(fastHour * batch / 3600)
+	ticker := time.NewTicker(fastRetention * batch / 3600)
 	defer ticker.Stop()
 
 	for range 3600 / batch {

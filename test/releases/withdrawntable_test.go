@@ -125,7 +125,7 @@ func (m *team) lastWithdrawn(row string) string {
 		registryRow:    "registry password",
 		keyRow:         "SSH key " + m.keys[i],
 		scriptRow:      "host script " + []string{"setup", "shutdown"}[i],
-		userRow:        fmt.Sprint("user user", i),
+		userRow:        fmt.Sprintf("user user%d", i),
 		tokenRow:       fmt.Sprint("token", i),
 		certificateRow: fmt.Sprint("cert", i),
 	}[row]
