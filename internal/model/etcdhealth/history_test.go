@@ -42,13 +42,13 @@ func TestFillingIsReportedDaysAhead(t *testing.T) {
 
 func TestConditionsNeedLastingEvidence(t *testing.T) {
 	var h History
-	check := func(minute time.Duration, second State, size int64, want ...string) {
+	check := func(minute int, second State, size int64, want ...string) {
 		t.Helper()
 		h.Observe(Status{Members: []Member{
 			{Name: "a", IsVoter: true, State: Healthy, Size: size, Quota: 100},
 			{Name: "b", IsVoter: true, State: second},
 			{Name: "learner", State: Unlisted},
-		}}, start.Add(minute*time.Minute))
+		}}, start.Add(time.Duration(minute)*time.Minute))
 
 		var got []string
 		for _, c := range append(h.ClusterConditions(), h.NodeConditions("lb-1")...) {
