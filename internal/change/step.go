@@ -57,6 +57,10 @@ func (k Kind) FollowsRollout() bool {
 	return slices.Contains([]Kind{Rollout, Release, PartialRelease, Outage}, k)
 }
 
+// MetadataCodeIfConfirmed is a key in the error of an Import in which only some of the rejected droplets need a confirmation. Its value is
+// the code that the others give, such as "NOT_FOUND".
+const MetadataCodeIfConfirmed = "code_if_confirmed"
+
 // None is the ID of every change without steps, which needs no record.
 const None = "none"
 

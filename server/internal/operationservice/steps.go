@@ -11,6 +11,7 @@ import (
 	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/model/hostcert"
 	"github.com/doproxy/doproxy/internal/model/readiness"
+	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/view"
@@ -19,8 +20,9 @@ import (
 // stallGrace is how long a step ignores a stall that it finds. A call restarts the rollout's deadline only after its change is stored.
 const stallGrace = 5 * time.Second
 
-// stepOperation returns the wait of a step. That of a newer version's step never ends, which leaves it to the nodes that know it.
-func (s *Service) stepOperation(step change.Step) operation {
+// stepOperation returns the wait of a step, whose record has the revision begun. That of a newer version's step never ends, which leaves
+// it to the nodes that know it.
+func (s *Service) stepOperation(step change.Step, begun inventory.Revision) operation {
 	switch step.Kind {
 	case change.Note, change.Warning, change.Linked:
 		m := &pb.Operation{State: pb.Operation_STATE_SUCCEEDED}
@@ -47,7 +49,7 @@ func (s *Service) stepOperation(step change.Step) operation {
 	case change.Create, change.Delete:
 		return s.dropletsStep(step)
 	case change.Import:
-		return s.importStep(step)
+		return s.importStep(step, begun)
 	case change.Shift:
 		return s.shiftStep(step)
 	case change.Job:
@@ -128,7 +130,7 @@ func (s *Service) shiftStep(step change.Step) operation {
 			return nil, next, err
 		}
 		m = inProgress(api.PoolName(p.Name), "Shifting the traffic of "+p.Name)
-		m.Message = p.SplitWeights().String()
+		m.Message = shiftMessage(st, p)
 		switch shift := cmp.Or(p.Shift, new(inventory.Shift)); {
 		case !shift.Started.Equal(step.Time):
 			err = api.WithOutcome(change.Failed("another change replaced this shift", fix), api.OutcomeSuperseded)
@@ -146,6 +148,27 @@ func (s *Service) shiftStep(step change.Step) operation {
 	}
 }
 
+// shiftMessage describes a pool's shift. It changes with the progress in the pool's Split, so that a client knows when to read that.
+func shiftMessage(st *inventory.State, p *inventory.Pool) string {
+	parts := []string{p.SplitWeights().String()}
+	for _, pool := range p.SplitPools() {
+		isVisible := st.Pools.Get(pool) != nil
+		if isVisible && !serving.IsHealthy(st, pool) {
+			parts = append(parts, pool+" has no healthy droplet")
+		}
+	}
+	if p.Shift.IsActive() {
+		parts = append(parts, fmt.Sprintf("steps left: %d", len(p.Shift.Steps)))
+		if serving.IsShiftPaused(st, p) {
+			parts = append(parts, "paused")
+		}
+	}
+	for _, n := range view.LaggingNodes(st, p) {
+		parts = append(parts, "waiting for "+api.ID(n.GetNode()))
+	}
+	return strings.Join(parts, "; ")
+}
+
 // jobStep follows a run. It leaves out the output, which viewers may not read.
 func jobStep(step change.Step) operation {
 	fix := "see `doproxy job list " + step.Pool + " " + step.Subject + "`"
@@ -157,15 +180,27 @@ func jobStep(step change.Step) operation {
 			return m, next, change.Failed("the run is no longer recorded", fix)
 		}
 
-		m.Message = string(runs[i].State)
+		m.Message = runMessage(runs[i])
 		switch run := runs[i]; {
 		case run.State == inventory.JobSucceeded:
 			m.State = pb.Operation_STATE_SUCCEEDED
 		case !run.IsActive():
-			err = change.Failed("job "+step.Subject+" did not succeed: "+cmp.Or(run.Message, m.Message), fix)
+			err = change.Failed("job "+step.Subject+" did not succeed: "+cmp.Or(run.Message, string(run.State)), fix)
 		}
 		return m, next, err
 	}
+}
+
+// runMessage describes a run, as in "running on shop-0" or "pending: no droplet of the serving release is ready".
+func runMessage(run inventory.JobRun) string {
+	text := string(run.State)
+	if run.Droplet != "" {
+		text += " on " + run.Droplet
+	}
+	if run.Message != "" {
+		text += ": " + run.Message
+	}
+	return text
 }
 
 // replaceStep waits until the leader has nothing left to do for the load balancers, and fails unless the old nodes are gone by then.
