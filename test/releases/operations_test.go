@@ -223,7 +223,7 @@ func TestUnwatchedResultOutlivesLeaderAndLaterChanges(t *testing.T) {
 	})
 }
 
-// wantAgreement runs a command that has a wait of its own, and checks its exit code and the operation of its call.
+// wantAgreement runs a command, and checks its exit code and the operation of its call.
 func (s site) wantAgreement(exit int, command string, want result) {
 	s.t.Helper()
 	id := make(chan string, 1)
@@ -243,14 +243,8 @@ func (s site) wantAgreement(exit int, command string, want result) {
 }
 
 func TestOtherCommandsAgreeWithTheirOperations(t *testing.T) {
-	const pools = `- name: shop
-  min: 1
-  backend: {hosts: [shop.test], health_path: /health, split: [{pool: green}]}
-  template: {tags: [is-shop], container: {image: 'shop:v1', port: 8080, secrets: {DB: original}, jobs: [{name: report, command: [report]}]}}
-- {name: green, min: 1, backend: {target_only: true, health_path: /health}, template: {tags: [is-green], container: {image: 'shop:v1', port: 8080}}}
-`
 	o := agenttest.Options{Nodes: 2, ReservedIP: true, Supervisor: "systemd", StoreLatency: 2 * time.Millisecond}
-	runWith(t, o, pools, func(s site) {
+	runWith(t, o, withJobAndSplit, func(s site) {
 		time.Sleep(time.Second)
 		s.wantAgreement(0, "droplet create --pool shop", complete)
 		s.wantAgreement(0, "droplet delete shop-1", complete)

@@ -1,27 +1,24 @@
 package dropletcmd
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
+
+	"google.golang.org/genproto/googleapis/rpc/code"
+	"google.golang.org/grpc/codes"
 
 	"github.com/doproxy/doproxy/client"
-	"github.com/doproxy/doproxy/fleet"
+	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/cli/clierr"
 	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/progress"
 	"github.com/doproxy/doproxy/internal/cli/render"
 	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/ui/view"
-	"github.com/doproxy/doproxy/inventory"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
-
-// importPoll is the polling interval of an import.
-const importPoll = 500 * time.Millisecond
 
 // importOptions holds the arguments of `doproxy droplet import`.
 type importOptions struct {
@@ -43,7 +40,7 @@ func importDroplets(s *session.Session, opts importOptions) error {
 	brief := opts.DryRun || opts.NoWait
 	reported := session.NewRecentIDs(10_000)
 	if !brief {
-		// Earlier events do not belong to this import.
+		// The wait for older agents reads events, and earlier ones do not belong to this import.
 		if err := s.MarkStoredEvents(reported); err != nil {
 			return err
 		}
@@ -70,10 +67,9 @@ func importDroplets(s *session.Session, opts importOptions) error {
 	if opts.DryRun {
 		s.Print(render.ForecastText(s.Style, res.GetForecast()))
 	}
-	f := &importer{Session: s, reported: reported, pool: pool, waiting: slices.Clone(res.GetImporting()), imported: []int64{},
-		refused: []rejectedImport{}}
+	f := &importer{Session: s, reported: reported, pool: pool, imported: []int64{}, refused: []rejectedImport{}}
 	if !brief {
-		if err := f.follow(); err != nil {
+		if err := f.await(res); err != nil {
 			return err
 		}
 		if err := f.confirm(req); err != nil {
@@ -111,12 +107,15 @@ func (f *importer) confirm(req *doproxyv1.ImportDropletsRequest) error {
 		f.refused = append(f.refused, f.unconfirmed...) // others may have been imported
 		return f.Ctx.Err()
 	}
+	if err := f.MarkStoredEvents(f.reported); err != nil {
+		return err
+	}
 	res, err := requestImport(f.Session, req)
 	if err != nil {
 		return err
 	}
-	f.unconfirmed, f.waiting = nil, slices.Clone(res.GetImporting())
-	return f.follow()
+	f.unconfirmed = nil
+	return f.await(res)
 }
 
 const importYes = "check the droplets at DigitalOcean, then add --yes or give them the pool's tag"
@@ -125,9 +124,9 @@ const importYes = "check the droplets at DigitalOcean, then add --yes or give th
 type importer struct {
 	*session.Session
 	pool     string
-	reported *session.RecentIDs // events already handled
+	reported *session.RecentIDs // events already handled, on an older agent
 	waiting  []int64            // neither serving nor rejected yet
-	seen     map[int64]bool     // seen in the inventory
+	seen     map[int64]bool     // seen in the inventory, on an older agent
 	imported []int64            // serving
 	refused  []rejectedImport   // rejected
 	// unconfirmed lists the droplets that need confirmation.
@@ -140,98 +139,96 @@ type rejectedImport struct {
 	exit   int
 }
 
-// follow polls until no droplet is pending.
-func (f *importer) follow() error {
-	if len(f.waiting) > 0 && !f.Flags.NoProgress && f.Format != "json" {
+// await waits until no droplet of a response is pending.
+func (f *importer) await(res *doproxyv1.ImportDropletsResponse) error {
+	f.waiting = slices.Clone(res.GetImporting())
+	if len(f.waiting) == 0 {
+		return nil
+	}
+	if !f.Flags.NoProgress && f.Format != "json" {
 		fmt.Fprintf(f.ErrOut, "%s: importing %s\n", f.pool, view.Counted(int32(len(f.waiting)), "droplet"))
 	}
-	f.seen = map[int64]bool{}
-	for len(f.waiting) > 0 {
-		err := f.poll()
-		if err == nil && len(f.waiting) > 0 {
-			select {
-			case <-f.Ctx.Done():
-				err = context.Cause(f.Ctx)
-			case <-time.After(importPoll):
-			}
-		}
-		if err != nil {
-			failure := f.Fail(err)
-			if g := (*clierr.Failure)(nil); errors.As(failure, &g) {
-				g.Err = clierr.Prefix("stopped waiting, but the operation continues: ", g.Err)
-				g.Fix = append(g.Fix, "check progress with `doproxy droplet list` or `doproxy events -f`")
-			}
-			return failure
-		}
+
+	err := f.follow(res.GetOperation())
+	if errors.Is(err, progress.ErrNoOperation) {
+		err = f.pollOnOlderAgent()
 	}
+	if err == nil || progress.IsResult(err) {
+		return err
+	}
+	failure := f.Fail(err, "check progress with `doproxy droplet list` or `doproxy events -f`")
+	failure.Err = clierr.Prefix("stopped waiting, but the operation continues: ", failure.Err)
+	return failure
+}
+
+// follow waits for the operation of an import, whose items are the droplets that do not serve. It records rejected droplets, and only
+// returns the operation's error if that names none.
+func (f *importer) follow(operation string) error {
+	isFirst := true
+	warned := map[string]bool{}
+	last, err := progress.Watch(f.Session, progress.Idempotent, operation, func(m *doproxyv1.Operation) error {
+		lacksItems := len(m.GetItems()) == 0 && m.GetState() != doproxyv1.Operation_STATE_SUCCEEDED
+		if lacksItems && isFirst { // an older agent only counts the droplets
+			return progress.ErrNoOperation
+		}
+		isFirst = false
+
+		for _, c := range m.GetConditions() {
+			if !warned[c.GetKey()] {
+				warned[c.GetKey()] = true
+				f.warnOfDelay(c.GetMessage())
+			}
+		}
+		if !lacksItems {
+			f.acceptExcept(m.GetItems())
+		}
+		return nil
+	})
+	if !progress.IsResult(err) || len(last.GetItems()) == 0 {
+		return err
+	}
+	f.recordRejections(last.GetItems(), clierr.From(err))
 	return nil
 }
 
-// poll records which pending droplets are now serving or rejected.
-func (f *importer) poll() error {
-	e := client.Reading
-	e.Persist = true
-	events, err := f.Events(&doproxyv1.ListEventsRequest{}, e)
-	if err != nil {
-		return err
-	}
-	for _, event := range events {
-		if f.reported.Add(event.GetId()) {
-			f.handleEvent(event)
-		}
-	}
-	droplets, err := f.Droplets("pools/" + f.pool)
-	if err != nil {
-		return err
-	}
-	there := map[int64]bool{}
-	for _, d := range droplets.GetDroplets() {
-		isLeaving := d.GetPhase() == doproxyv1.Phase_PHASE_DRAINING || d.GetPhase() == doproxyv1.Phase_PHASE_DELETING
-		if id := d.GetId(); id != 0 && !isLeaving {
-			there[id], f.seen[id] = true, true
-			isServing := d.GetPhase() == doproxyv1.Phase_PHASE_SERVING && d.GetNodesServing() >= d.GetNodesLive()
-			if isServing && f.drop(id) {
-				f.imported = append(f.imported, id)
-				f.Print(fmt.Sprintf("Success: %d imported and added to backend.\n", id))
-			}
-		}
-	}
+// acceptExcept records that all pending droplets serve, apart from those of some items.
+func (f *importer) acceptExcept(items []*doproxyv1.OperationItem) {
 	for _, id := range slices.Clone(f.waiting) {
-		if f.seen[id] && !there[id] {
-			f.reject(id, "it was removed before it started serving", clierr.ExitStale)
-		}
-	}
-	return nil
-}
-
-// handleEvent processes an event that occurred after the request.
-func (f *importer) handleEvent(e *doproxyv1.Event) {
-	if output.PoolID(e.GetPool()) != f.pool {
-		return
-	}
-	id, _ := strconv.ParseInt(e.GetParameters()[fleet.ParameterDropletID], 10, 64)
-	reason := output.Sanitize(e.GetParameters()[fleet.ParameterReason])
-	switch inventory.EventType(e.GetType()) {
-	case fleet.EventImportUnconfirmed:
-		if f.drop(id) {
-			f.unconfirmed = append(f.unconfirmed, rejectedImport{id, reason, clierr.ExitUsage})
-		}
-	case fleet.EventImportRefused:
-		exit := clierr.ExitRefused
-		if e.GetParameters()[fleet.ParameterMissing] == "true" {
-			exit = clierr.ExitNotFound
-		}
-		f.reject(id, reason, exit)
-	case fleet.EventImportWaiting:
-		if f.Format != "json" {
-			f.Warnf("import: %s", output.Sanitize(e.GetMessage()))
+		if !slices.ContainsFunc(items, func(item *doproxyv1.OperationItem) bool { return item.GetDropletId() == id }) {
+			f.accept(id)
 		}
 	}
 }
 
-func (f *importer) reject(id int64, reason string, exit int) {
+// recordRejections records the items of an operation that has failed. Together they have its exit code, until some are confirmed.
+func (f *importer) recordRejections(items []*doproxyv1.OperationItem, failure *clierr.Failure) {
+	exitIfConfirmed := failure.ExitCode()
+	if c, isSet := code.Code_value[failure.Metadata()[change.MetadataCodeIfConfirmed]]; isSet {
+		exitIfConfirmed = clierr.ExitOf(codes.Code(c))
+	}
+
+	for _, item := range items {
+		id := item.GetDropletId()
+		f.imported = slices.DeleteFunc(f.imported, func(served int64) bool { return served == id }) // it may have been removed since
+		if item.GetState() == doproxyv1.Operation_STATE_WAITING {
+			f.unconfirmed = append(f.unconfirmed, rejectedImport{id, item.GetMessage(), failure.ExitCode()})
+		} else {
+			f.refused = append(f.refused, rejectedImport{id, item.GetMessage(), exitIfConfirmed})
+		}
+	}
+}
+
+// accept records that a droplet serves, if it was pending.
+func (f *importer) accept(id int64) {
 	if f.drop(id) {
-		f.refused = append(f.refused, rejectedImport{id, reason, exit})
+		f.imported = append(f.imported, id)
+		f.Print(fmt.Sprintf("Success: %d imported and added to backend.\n", id))
+	}
+}
+
+func (f *importer) warnOfDelay(why string) {
+	if f.Format != "json" {
+		f.Warnf("import: %s", output.Sanitize(why))
 	}
 }
 

@@ -3,23 +3,15 @@ package jobcmd
 
 import (
 	"cmp"
-	"context"
-	"errors"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/doproxy/doproxy/client"
 	"github.com/doproxy/doproxy/internal/cli/command"
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/ui/view"
-	"github.com/doproxy/doproxy/inventory"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
-
-// maxAbsences is how many polls may lack a run, as those of a lagging node do.
-const maxAbsences = 30
 
 // Add adds this package's commands to root.
 func Add(c *session.CLI, root *cobra.Command) {
@@ -69,51 +61,7 @@ func runCommand(c *session.CLI) *cobra.Command {
 		if !waits() {
 			return s.Showf(res, "Requested: run job %s of pool %s.\n", args[1], args[0])
 		}
-		run, err := awaitRun(s, req, res.GetRunId())
-		if err != nil {
-			return s.Fail(err, "this does not stop the run: see `doproxy job list "+output.QuoteArgs(args)+"`")
-		}
-		if err := s.Show(run, view.Each(run.GetOutput(), output.LogLine)); err != nil {
-			return err
-		}
-		if run.GetState() != string(inventory.JobSucceeded) {
-			return s.Fail(errors.New(view.JobRunSummary(run)))
-		}
-		s.Print("Success: job " + args[1] + " " + view.JobRunSummary(run) + ".\n")
-		return nil
+		return awaitRun(s, req, res, args)
 	})
 	return cmd
-}
-
-// awaitRun polls until a run has ended, also through the loss of a node.
-func awaitRun(s *session.Session, req *doproxyv1.RunJobRequest, id string) (run *doproxyv1.JobRun, err error) {
-	shown := string(inventory.JobPending)
-	err = s.Try(s.Ctx, client.Retry{Repeat: true, Persist: true}, func(ctx context.Context, contact func()) error {
-		for absences := 0; absences < maxAbsences; absences++ {
-			res, err := s.ListJobs(ctx, &doproxyv1.ListJobsRequest{Pool: req.GetPool(), Job: req.GetJob()})
-			if err != nil {
-				return err
-			}
-			contact()
-			for _, r := range output.Sanitized(res).GetJobs()[0].GetRuns() {
-				if r.GetId() == id {
-					run, absences = r, 0
-				}
-			}
-			if run.GetEndTime() != nil {
-				return nil
-			}
-			if summary := view.JobRunSummary(run); run != nil && summary != shown && !s.Flags.NoProgress {
-				s.Noticef("job %s is %s", req.GetJob(), summary)
-				shown = summary
-			}
-			select {
-			case <-ctx.Done():
-				return context.Cause(ctx)
-			case <-time.After(time.Second):
-			}
-		}
-		return errors.New("the run is no longer recorded")
-	})
-	return run, err
 }

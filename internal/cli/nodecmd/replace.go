@@ -1,13 +1,11 @@
 package nodecmd
 
 import (
-	"fmt"
-	"slices"
+	"errors"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/cli/clierr"
 	"github.com/doproxy/doproxy/internal/cli/command"
 	"github.com/doproxy/doproxy/internal/cli/output"
@@ -78,29 +76,24 @@ func replaceNodes(s *session.Session, names []string, o replaceOptions) error {
 		}
 	}
 	req.Nodes, req.ValidateOnly = plan.GetNodes(), false
-	if _, err := s.ReplaceNodes(s.Ctx, req); err != nil {
+	res, err := s.ReplaceNodes(s.Ctx, req)
+	if err != nil {
 		return err
 	}
 	if o.noWait || o.cancel {
 		return s.Show(result, "Requested: "+what+".\n")
 	}
-	if err := awaitReplaced(s, plan.GetNodes()); err != nil {
+	if err := awaitReplaced(s, res.GetOperation(), plan.GetNodes()); err != nil {
 		return err
 	}
 	return s.Show(result, "Success: replaced "+view.List(ids)+".\n")
 }
 
-// awaitReplaced waits until the leader has nothing left to do, and fails unless the old nodes are gone by then.
-func awaitReplaced(s *session.Session, old []string) error {
-	if _, err := progress.Follow(s, api.SettingsName+".load_balancers", nil, progress.StatusHint); err != nil {
-		return err
-	}
-	nodes, err := s.Nodes()
-	for _, n := range nodes {
-		if slices.Contains(old, n.GetName()) {
-			return s.Fail(fmt.Errorf("%s still exists: its replacement was cancelled, or its droplet could not be deleted",
-				output.NodeID(output.Sanitize(n.GetName()))), "see `doproxy status`")
-		}
+// awaitReplaced waits until the old nodes have been replaced.
+func awaitReplaced(s *session.Session, operation string, old []string) error {
+	err := progress.FollowOperation(s, operation)
+	if errors.Is(err, progress.ErrNoOperation) {
+		return awaitReplacedOnOlderAgent(s, old)
 	}
 	return err
 }

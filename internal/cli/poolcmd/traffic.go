@@ -1,15 +1,18 @@
 package poolcmd
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/client"
 	"github.com/doproxy/doproxy/internal/cli/clierr"
 	"github.com/doproxy/doproxy/internal/cli/command"
@@ -20,6 +23,9 @@ import (
 	"github.com/doproxy/doproxy/internal/ui/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
+
+// splitInterval is the least time between two reads of a split. A shift that ends sooner shows no progress.
+const splitInterval = 500 * time.Millisecond
 
 func trafficCommand(c *session.CLI) *cobra.Command {
 	req := new(doproxyv1.ShiftTrafficRequest)
@@ -54,9 +60,7 @@ func trafficCommand(c *session.CLI) *cobra.Command {
 		if len(args) == 1 && !req.GetRollback() && !req.GetForce() && len(req.GetSteps()) == 0 {
 			split, err = s.GetSplit(s.Ctx, &doproxyv1.GetSplitRequest{Name: req.GetName()})
 		} else if split, err = beginShift(s, req, yes); err == nil && wait() && !req.GetValidateOnly() {
-			if split, err = awaitShift(s, split); split.GetUnverified() {
-				s.Warnf("the shift is unverified, because it got too few requests: check the application yourself")
-			}
+			split, err = awaitShift(s, split)
 		}
 		if err != nil {
 			return err
@@ -85,32 +89,75 @@ func beginShift(s *session.Session, req *doproxyv1.ShiftTrafficRequest, yes bool
 	return s.ShiftTraffic(s.Ctx, req)
 }
 
-// awaitShift waits until a shift has ended and every node serves its weights.
+// awaitShift waits until a shift has ended and every node serves its weights. It returns the split as it is then.
 func awaitShift(s *session.Session, begun *doproxyv1.Split) (*doproxyv1.Split, error) {
-	d := progress.NewDisplay(s)
-	defer d.Close()
-	hint := "see `doproxy traffic " + output.PoolID(begun.GetName()) + "` and `doproxy events`"
-	for {
-		if timing.Sleep(s.Ctx, 500*time.Millisecond) != nil {
-			return nil, progress.WaitError(s, s.Ctx.Err(), hint)
+	split, isUnverified, err := followShift(s, begun)
+	if errors.Is(err, progress.ErrNoOperation) {
+		split, err = pollShiftOnOlderAgent(s, begun)
+		isUnverified = split.GetUnverified()
+	}
+	if isUnverified {
+		s.Warnf("the shift is unverified, because it got too few requests: check the application yourself")
+	}
+	return split, err
+}
+
+// followShift waits for the operation of a shift, however long the nodes are unreachable.
+func followShift(s *session.Session, begun *doproxyv1.Split) (split *doproxyv1.Split, isUnverified bool, err error) {
+	req := &doproxyv1.GetSplitRequest{Name: begun.GetName()}
+	retry := progress.Idempotent
+	retry.Forever = true
+
+	refresh, stop := displaySplit(s, req)
+	last, err := progress.Watch(s, retry, begun.GetOperation(), func(*doproxyv1.Operation) error {
+		refresh()
+		return nil
+	})
+	stop()
+
+	if err == nil {
+		split, err = s.GetSplit(s.Ctx, req, client.Retry{Repeat: true, Persist: true, Attempt: client.AnswerTime})
+	}
+	if err != nil {
+		return nil, false, progress.WaitError(s, err, shiftHint(begun))
+	}
+	return split, last.GetOutcome() == api.OutcomeUnverified, nil
+}
+
+// displaySplit shows a split as progress. It reads it shortly after each call of refresh, until stop returns.
+func displaySplit(s *session.Session, req *doproxyv1.GetSplitRequest) (refresh, stop func()) {
+	ctx, cancel := context.WithCancel(s.Ctx)
+	changed := make(chan struct{}, 1)
+	var reader sync.WaitGroup
+	reader.Go(func() {
+		d := progress.NewDisplay(s)
+		defer d.Close()
+		for range changed {
+			if timing.Sleep(ctx, splitInterval) != nil {
+				return
+			}
+			if now, err := s.GetSplit(ctx, req); err == nil { // the watch reports what matters
+				d.Show(splitView{output.Sanitized(now)})
+			}
 		}
-		now, err := s.GetSplit(s.Ctx, &doproxyv1.GetSplitRequest{Name: begun.GetName()})
-		switch order := now.GetStartTime().AsTime().Compare(begun.GetStartTime().AsTime()); {
-		case err != nil && !client.IsPassing(err):
-			return nil, progress.WaitError(s, err, hint)
-		case err != nil, order < 0 && now.GetStartTime() != nil: // the node is unreachable or behind
-		case order != 0:
-			return nil, s.Fail(errors.New("another change replaced this shift"), hint)
-		case now.GetRollbackBlocked():
-			return nil, s.Fail(errors.New("the shift failed, and was not rolled back: "+output.Sanitize(now.GetRollbackReason())), hint)
-		case now.GetRollbackReason() != begun.GetRollbackReason():
-			return nil, s.Fail(errors.New("the shift was rolled back: "+output.Sanitize(now.GetRollbackReason())), hint)
-		case now.GetRemainingSteps() == 0 && len(now.GetLaggingNodes()) == 0:
-			return now, nil
+	})
+
+	refresh = func() {
+		select {
+		case changed <- struct{}{}:
 		default:
-			d.Show(splitView{output.Sanitized(now)})
 		}
 	}
+	stop = func() {
+		cancel()
+		close(changed)
+		reader.Wait()
+	}
+	return refresh, stop
+}
+
+func shiftHint(split *doproxyv1.Split) string {
+	return "see `doproxy traffic " + output.PoolID(split.GetName()) + "` and `doproxy events`"
 }
 
 // splitView implements progress.View.

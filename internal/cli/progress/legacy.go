@@ -1,4 +1,4 @@
-// This file has all that the CLI needs to wait on older agents: those without OperationService, and those whose changes return no
+// This file has what commands share to wait on older agents: those without OperationService, and those whose changes return no
 // operation. It has no rules about what a change waits for, which are in package change.
 
 package progress
