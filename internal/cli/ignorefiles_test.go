@@ -81,6 +81,7 @@ func TestApplyWarnsOfExposedSecretFiles(t *testing.T) {
 	}{
 		"build":     {appFiles{"Dockerfile": "", ".dockerignore": "*.env"}, nil, "add /ops/a.env to .dockerignore"},
 		"password":  {appFiles{"Dockerfile.prod": ""}, nil, "add /ops/a.token to .dockerignore"},
+		"docker":    {appFiles{"docker/Dockerfile": ""}, nil, "add /ops/a.env to .dockerignore"},
 		"exception": {appFiles{".dockerignore": "ops\n!**/*.env"}, nil, "add /ops/a.env to .dockerignore"},
 		"git":       {appFiles{}, []string{"init"}, "add /a.env to ops/.gitignore"},
 		"tracked":   {appFiles{".gitignore": "ops"}, []string{"init", "add -f ops"}, "git rm --cached"},

@@ -42,6 +42,20 @@ func TestWithdrawnSecretsOutliveKeyRotationAndRestore(t *testing.T) {
 	})
 }
 
+// A colleague's older secrets file also reaches the cluster through `secret set -f` and `deploy --secrets-file`.
+func TestWithdrawnSecretIsNamedWhenACommandSetsIt(t *testing.T) {
+	const warning = "brings back an earlier version of secret DB"
+	run(t, shop("min: 1"), func(s site) {
+		s.wantWithout(s.expect(0, s.setSecret("rotated")), "brings back")
+		s.expect(0, "deploy shop shop:v2 --dry-run --secrets-file "+s.file("DB=original"), warning)
+		s.expect(0, s.setSecret("original")+" --dry-run", warning)
+
+		s.expect(0, s.setSecret("original"), warning)
+		s.wantSecret("original")
+		s.wantWithout(s.expect(0, s.setSecret("original")), "brings back")
+	})
+}
+
 func TestWithdrawnSecretIsNamedWhereRollbackIsOffered(t *testing.T) {
 	const warning = "brings back an earlier version of secret DB"
 	run(t, shop("min: 1"), func(s site) {

@@ -52,16 +52,27 @@ func buildsAbove(file string) (builds []Build) {
 
 // buildsIn returns the builds whose context a folder seems to be.
 func buildsIn(folder string) (builds []Build) {
-	entries, _ := os.ReadDir(folder) // a folder that cannot be read cannot be built
-	for _, entry := range entries {
-		if name := entry.Name(); dockerfileName.MatchString(name) && !slices.Contains(ignoreSuffixes, filepath.Ext(name)) {
-			builds = append(builds, Build{folder, filepath.Join(folder, name)})
-		}
+	dockerfiles := dockerfilesIn(folder)
+	if len(dockerfiles) == 0 {
+		dockerfiles = dockerfilesIn(filepath.Join(folder, "docker"))
+	}
+	for _, dockerfile := range dockerfiles {
+		builds = append(builds, Build{folder, dockerfile})
 	}
 	if len(builds) == 0 && len(existingIgnoreFiles(folder+"/")) > 0 { // its Dockerfile is elsewhere
 		return []Build{{Context: folder}}
 	}
 	return builds
+}
+
+func dockerfilesIn(folder string) (paths []string) {
+	entries, _ := os.ReadDir(folder) // a folder that cannot be read cannot be built
+	for _, entry := range entries {
+		if name := entry.Name(); dockerfileName.MatchString(name) && !slices.Contains(ignoreSuffixes, filepath.Ext(name)) {
+			paths = append(paths, filepath.Join(folder, name))
+		}
+	}
+	return paths
 }
 
 // ignoreFiles returns the files that Docker or Podman would read. A Dockerfile's own replaces that of the context.

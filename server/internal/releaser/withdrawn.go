@@ -88,6 +88,12 @@ func (res *Result) warnOfRestore(st *inventory.State, p *inventory.Pool, w *Requ
 	}
 }
 
+// warnOfCommand names the replaced values that a command sets again, because it may have read them from an older file.
+func (res *Result) warnOfCommand(st *inventory.State, p *inventory.Pool, w *Request, given withdrawn.Hashes) {
+	found := withdrawn.Returning(st, p, &w.Spec, given).Where(func(c withdrawn.Credential) bool { return c.IsRecorded })
+	res.Warnings = append(res.Warnings, ReturnWarnings("this change", found, "if your copy was outdated, set the newer value again")...)
+}
+
 // ReturnWarnings names every credential that something brings back, in one warning for each field. advice may be empty.
 func ReturnWarnings(subject string, found withdrawn.List, advice string) (all []*pb.PoolWarning) {
 	var last *pb.PoolWarning
@@ -117,6 +123,7 @@ func (r *Releaser) recordSecrets(ctx context.Context, st *inventory.State, p *in
 		if named, err = r.Secrets.Hashes(ctx, st, p.Name, secrets.Values(given)); err != nil {
 			return err
 		}
+		res.warnOfCommand(st, p, w, named)
 	}
 	res.withdrawn = withdrawn.RecordSecrets(withdrawn.ForgetSecrets(p.Withdrawn, named), replaced, w.Deploy != nil)
 
