@@ -33,10 +33,13 @@ func TestInitTakesTheHealthcheck(t *testing.T) {
 func TestInitMakesSocketIOSticky(t *testing.T) {
 	server := appFiles{"package.json": `{"dependencies": {"socket.io": "^4"}}`}
 	checkInit(t, map[string]initCase{
-		"cookie":   {server, "sticky_cookie: SRV"},
-		"deadline": {server, "drain_deadline: 30s"},
-		"client":   {appFiles{"package.json": `{"dependencies": {"socket.io-client": "^4"}}`}, "!sticky"},
-		"worker":   {appFiles{"package.json": server["package.json"], "Procfile": "worker: a"}, "!drain_deadline"},
+		"cookie":    {server, "sticky_cookie: SRV"},
+		"deadline":  {server, "drain_deadline: 30s"},
+		"workspace": {appFiles{"apps/server/package.json": server["package.json"]}, "sticky_cookie: SRV"},
+		"installed": {appFiles{"node_modules/karma/package.json": server["package.json"]}, "!sticky"},
+		"Flask":     {appFiles{"requirements.txt": "Flask-SocketIO==5.3.6"}, "sticky_cookie: SRV"},
+		"client":    {appFiles{"package.json": `{"dependencies": {"socket.io-client": "^4"}}`}, "!sticky"},
+		"worker":    {appFiles{"package.json": server["package.json"], "Procfile": "worker: a"}, "!drain_deadline"},
 	})
 }
 
@@ -50,6 +53,7 @@ func TestInitChoosesASignalThatArrives(t *testing.T) {
 		"warning":        {worker("npm run worker"), "warning: npm may not pass SIGINT"},
 		"pnpm":           {worker("cd app && /usr/bin/pnpm worker"), left},
 		"image":          {appFiles{"fly.toml": sigint, "Dockerfile": "FROM a\nCMD [\"npm\", \"start\"]"}, left},
+		"STOPSIGNAL":     {appFiles{"Dockerfile": "FROM a\nSTOPSIGNAL SIGINT\nCMD [\"npm\", \"start\"]"}, "\n        stop_signal: SIGTERM"},
 		"Compose":        {composeWith("command: yarn start\n    stop_signal: SIGINT"), left},
 		"node":           {worker("node worker.js"), kept},
 		"npm, then node": {worker("npm run build && node worker.js"), kept},

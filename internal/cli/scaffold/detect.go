@@ -61,7 +61,7 @@ func (a *App) Detect(folder fs.FS) (warnings []string) {
 		a.Source.ServeRequests()
 	}
 	if !a.Source.IsWorker {
-		a.UsesSocketIO = dependsOn(code, "socket.io") || dependsOn(code, "@nestjs/platform-socket.io")
+		a.UsesSocketIO = usesSocketIO(code)
 		a.choosePort(image)
 		a.chooseHealthPath(image)
 		a.chooseHosts()

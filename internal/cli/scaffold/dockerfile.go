@@ -21,6 +21,7 @@ type stage struct {
 	entrypoint, command []string
 	hasOwnCommand       bool
 	healthcheck         string // the operands of HEALTHCHECK, or empty for none
+	stopSignal          string
 }
 
 // instruction is one instruction of a Dockerfile.
@@ -102,6 +103,8 @@ func finalStage(dockerfile, target string) *stage {
 			current.expose(operands)
 		case "HEALTHCHECK":
 			current.setHealthcheck(in.text)
+		case "STOPSIGNAL":
+			current.stopSignal = current.expand(operands[0])
 		case "VOLUME":
 			for _, volume := range in.list(operands...) {
 				current.volumes = append(current.volumes, current.expand(volume))
@@ -127,6 +130,7 @@ func newStage(base *stage) *stage {
 	return &stage{
 		args: maps.Clone(base.args), env: maps.Clone(base.env), exposed: slices.Clone(base.exposed),
 		volumes: slices.Clone(base.volumes), entrypoint: base.entrypoint, command: base.command, healthcheck: base.healthcheck,
+		stopSignal: base.stopSignal,
 	}
 }
 

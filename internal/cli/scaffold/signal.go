@@ -1,6 +1,7 @@
 package scaffold
 
 import (
+	"cmp"
 	"regexp"
 	"strings"
 
@@ -17,7 +18,8 @@ func (a *App) chooseStopSignal(image *image, p manifest.Process) string {
 		line = image.defaultCommand().Line()
 	}
 	runner := scriptRunner.FindStringSubmatch(lastProgram(line))
-	if runner == nil || strings.TrimPrefix(p.StopSignal, "SIG") != "INT" {
+	signal := cmp.Or(p.StopSignal, image.stopSignal)
+	if runner == nil || strings.TrimPrefix(signal, "SIG") != "INT" {
 		return p.StopSignal
 	}
 	a.warnf("%s may not pass SIGINT to the application, so its pool has stop_signal SIGTERM: "+
