@@ -191,8 +191,8 @@ func TestVerify(t *testing.T) {
 		Unanswered: []*doproxyv1.Unanswered{{Node: "nodes/lb3", Reason: "no report for 12s"}},
 	}
 	const out = "droplet.missing web-3: DigitalOcean has no droplet 4202648\nserver.weight web-4 on lb2: has weight 0, 100 is wanted\nunanswered lb3: no report for 12s\n"
-	const silent = "  fix: lb3 did not respond: check its agent with `systemctl status doproxy`. If the node is permanently lost: `doproxy " +
-		"node delete lb3`\n"
+	const silent = "  fix: lb3 did not respond: check its agent with `systemctl status doproxy`. If the node is permanently lost, " +
+		"`doproxy status` says how to remove it\n"
 	b.want(ExitDiffers, out, "doproxy: verify: 2 differences; lb3 did not respond\n  fix: repair them now with `doproxy verify --repair`\n"+silent, "verify")
 	b.want(ExitDiffers, out, "doproxy: verify: 2 differences, being fixed; lb3 did not respond\n  fix: run `doproxy verify` again shortly; `doproxy status` shows what blocks any remaining repairs\n"+silent, "verify", "--repair")
 	b.fake.verified = &doproxyv1.VerifyResponse{Unanswered: []*doproxyv1.Unanswered{{Reason: "no node leads"}}}

@@ -87,7 +87,7 @@ func verifyFailure(res *doproxyv1.VerifyResponse, repair bool) error {
 				fix = append(fix, "the leader did not respond: check `doproxy status` for a leader and for DigitalOcean errors")
 			default:
 				fix = append(fix, fmt.Sprintf("%s did not respond: check its agent with `systemctl status doproxy`. If the node is "+
-					"permanently lost: `doproxy node delete %s`", names[i], names[i]))
+					"permanently lost, `doproxy status` says how to remove it", names[i]))
 			}
 		}
 		why = append(why, view.List(names)+" did not respond")
