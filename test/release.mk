@@ -2,7 +2,7 @@
 
 # The "Release tests" workflow runs these on GitHub.
 HOSTED_PARTS := macos matrices old-releases regressions seeds sites certificates option-pairs race experimental-haproxy
-MACHINE_PARTS := faults machines etcd upgrades runbooks live-rehearsal examples
+MACHINE_PARTS := faults machines etcd upgrades runbooks year live-rehearsal examples
 ALL_PARTS := $(HOSTED_PARTS) $(MACHINE_PARTS)
 PARTS = $(ALL_PARTS)
 

@@ -3,7 +3,6 @@ package e2e
 import (
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -118,22 +117,6 @@ func (s *etcdSite) guide(heading string, n int) string {
 	s.t.Helper()
 	block := regexp.MustCompile(fmt.Sprintf("(?s)# %s\n(?:.*?```\\w+\n(.*?)```){%d}", heading, n+1))
 	return strings.NewReplacer("203.0.113.7", s.address, "doproxy launch", "doproxy launch --yes").Replace(documented(s.t, "docs/etcd.md", block))
-}
-
-// typed runs a script in the laptop's home directory.
-func (s *etcdSite) typed(script string) string {
-	s.t.Helper()
-	shell := *s.laptop
-	shell.binary = "sh"
-	shell.env = append(slices.Clone(s.env), "USER=root", "PATH="+filepath.Dir(program(s.t, "doproxy"))+":"+os.Getenv("PATH"))
-	return shell.must("-ec", "cd; "+script)
-}
-
-func (s *etcdSite) wantIn(got, want string) {
-	s.t.Helper()
-	if !strings.Contains(got, want) {
-		s.t.Errorf("got %s\nwant %q in it", got, want)
-	}
 }
 
 func (s *etcdSite) launch(flags ...string) {

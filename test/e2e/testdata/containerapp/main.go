@@ -1,5 +1,5 @@
 // Command containerapp is the application in the images of TestContainers. Its argument is serve, migrate, work, idle, console, dial,
-// detach, api or sleep. It needs an init process, stops on SIGQUIT, and listens on its host name, as Next.js does.
+// detach, api, shop, consume or sleep. It needs an init process, stops on SIGQUIT, and listens on its host name, as Next.js does.
 package main
 
 import (
@@ -54,6 +54,12 @@ func main() {
 	report(role)
 	switch role {
 	case "migrate":
+		return
+	case "shop":
+		serveShop(stop)
+		return
+	case "consume":
+		consume(stop)
 		return
 	case "api":
 		go serveAPI()

@@ -1,0 +1,209 @@
+package e2e
+
+import (
+	"fmt"
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+//test:schedule alone (one lost request fails it)
+//test:tier release
+//test:part year
+func TestFirstYearOnRaft(t *testing.T) { liveFirstYear(t, "raft") }
+
+//test:schedule alone (one lost request fails it)
+//test:tier release
+//test:part year
+func TestFirstYearOnEtcd(t *testing.T) { liveFirstYear(t, "etcd") }
+
+// liveFirstYear makes a small team's changes on one cluster, with the manual's commands. Each visitor's request queues a job for a worker.
+// After each step the cluster must be healthy, and no job may be lost.
+func liveFirstYear(t *testing.T, store string) {
+	y := newYear(t)
+	y.launch(store)
+	y.overHTTP(y.turnOnHTTPS)
+	y.step("invite a colleague and a pipeline", y.invite)
+	y.withFailures("deploy a bad release", y.deployBadRelease)
+	y.step("deploy a good release", y.deployGoodRelease)
+	y.step("rotate the password", func() { y.rotatePassword("second-password") })
+	y.step("use the earlier files", y.useEarlierFiles)
+	y.step("rename the site", y.rename)
+	y.step("autoscale", y.autoscale)
+	y.withFailures("lose the database", y.loseDatabase)
+	y.settle()
+	y.step("destroy "+y.holderName(), y.loseLoadBalancer)
+	y.step("add a load balancer", y.addLoadBalancer)
+	y.step("remove the colleague", y.removeColleague)
+	y.step("use the earlier files again", y.useEarlierFiles)
+	y.step("check that removed access stays away", y.checkRemovedAccess)
+	y.step("rehearse a restore", y.rehearseRestore)
+	y.deleteCluster()
+}
+
+const firstPoolFile = `pools:
+  - name: web
+    min: 2
+    backend:
+      health_path: /up
+    template:
+      container:
+        image: %s
+        command: [/app, shop]
+        release_command: [/app, migrate]
+        registry: {username: ci, password_file: registry.token}
+        secrets_file: secrets.env
+  - name: jobs
+    worker: true
+    min: 1
+    template:
+      container: {from: web, command: [/app, consume]}
+`
+
+func (y *year) launch(store string) {
+	y.write("registry.token", registryPassword)
+	y.write("secrets.env", "PASSWORD="+y.password+"\n")
+	y.write("pools.yml", simulatorAddress+fmt.Sprintf(firstPoolFile, y.image("v1")))
+	y.typed("doproxy launch --yes --store " + store + " pools.yml")
+	y.keepCopy()
+
+	y.typed("doproxy backup enable " + hubFolder + " --recovery-key shop.key")
+}
+
+func (y *year) turnOnHTTPS() {
+	https := fmt.Sprintf("ingress:\n  https: {directory: %q, directory_ca: %q}\n", y.ca.directory, y.ca.serverPEM)
+	y.apply("pools:\n", https+"pools:\n", "    backend:\n", "    backend:\n      hosts: ["+site+"]\n")
+	y.typed("doproxy operation follow siteCertificates." + site)
+}
+
+// invite gives Alice the admin role and a password for /admin. The pipeline gets a token, and a file without secrets.
+func (y *year) invite() {
+	y.alice = &laptop{t: y.t, hub: y.hub, home: y.t.TempDir()}
+	invitation := regexp.MustCompile(`doproxy access join \S+`).FindString(y.typed("doproxy access invite alice --role admin"))
+	y.alice.typed(invitation)
+
+	hash := strings.TrimSpace(y.typed("echo " + adminPassword + " | doproxy hash-password"))
+	users := fmt.Sprintf("      https_only: true\n      access: [{path: /admin, basic_auth: {alice: %q, owner: %[1]q}}]\n", hash)
+	y.apply("    backend:\n", "    backend:\n"+users)
+	y.wantAdminPage("alice", http.StatusOK)
+
+	y.typed(strings.Replace(y.manual("docs/ci-cd.md", "Create credentials"), "--pool web", "--pool web --pool jobs", 1))
+	y.setUpPipeline()
+	y.pipeline.typed("doproxy apply -f pools.yml --yes --timeout 30m")
+}
+
+func (y *year) deployBadRelease() {
+	y.wantIn(y.pipeline.wantExit(5, "doproxy deploy web "+y.image("failing")+" --timeout 30m"), "rolled back")
+	y.wantIn(y.followFix("rollout.reverted"), "relation users does not exist")
+}
+
+func (y *year) deployGoodRelease() {
+	y.pipeline.typed("doproxy deploy web " + y.image("v2") + " --timeout 30m")
+	y.version = "v2"
+}
+
+// rotatePassword revokes the old password as soon as the command has succeeded.
+func (y *year) rotatePassword(password string) {
+	y.database.accept(y.password, password)
+	y.typed("echo " + password + " | doproxy secret set web PASSWORD")
+	y.database.accept(password)
+	y.password = password
+
+	y.write("secrets.env", "PASSWORD="+password+"\n")
+	y.apply()
+}
+
+// useEarlierFiles checks that no copy of the files from an earlier day changes anything.
+func (y *year) useEarlierFiles() {
+	before := y.stored()
+	for _, folder := range y.copies {
+		y.typed("doproxy launch --yes " + folder + "/pools.yml")
+		y.wantStored("launch with "+folder, before)
+	}
+
+	// Git keeps a colleague's pool file current, but not their secrets.
+	for _, folder := range y.copiesWithOldPassword() {
+		out := y.typed("mkdir -p stale; cp pools.yml " + folder + "/secrets.env registry.token stale; doproxy apply --yes -f stale/pools.yml")
+		y.wantIn(out, "ignoring the file's PASSWORD")
+		y.wantStored("apply with the secrets of "+folder, before)
+	}
+
+	y.pipeline.try("doproxy apply -f pools.yml --yes --timeout 30m") // it is denied once its routes are outdated
+	y.wantStored("the pipeline's apply", before)
+
+	y.wantIn(y.typed("doproxy rollback web --dry-run"), "brings back an earlier version of secret PASSWORD")
+}
+
+func (y *year) rename() {
+	y.apply("hosts: ["+site+"]", "hosts: ["+renamedSite+"]\n      redirect_hosts: ["+site+"]")
+	y.typed("doproxy operation follow siteCertificates." + renamedSite)
+	y.awaitRedirect(renamedSite)
+}
+
+// autoscale sends four times the usual load for a while.
+func (y *year) autoscale() {
+	y.apply("    min: 2\n", "    min: 2\n    max: 3\n    autoscaling: {mode: on, requests_per_second: 40, stabilization_window: 30s}\n")
+
+	rush := y.startVisitors("https://"+renamedSite, 60)
+	defer rush.stop()
+	y.awaitServing(3)
+	rush.end()
+	y.awaitServing(2)
+}
+
+func (y *year) loseDatabase() {
+	y.database.setDown(true)
+	y.wantIn(y.followFix("pool.errors"), "the database responds with 503")
+	y.database.setDown(false)
+}
+
+// loseLoadBalancer destroys the holder of the reserved IP.
+func (y *year) loseLoadBalancer() {
+	lost := y.holder(y.address)
+	y.destroy(lost)
+	y.followFix("node.silent")
+	y.awaitLoadBalancers(3, lost)
+}
+
+func (y *year) addLoadBalancer() {
+	y.typed("doproxy launch --yes --nodes 4")
+	y.awaitLoadBalancers(4, 0)
+}
+
+// removeColleague takes the steps that concern the application. TestRemoveColleague has the whole procedure.
+func (y *year) removeColleague() {
+	y.typed(y.manual("docs/access.md", "Remove a colleague"))
+	y.apply(regexp.MustCompile(`alice: "[^"]+", `).FindString(y.read("pools.yml")), "")
+	y.rotatePassword("third-password")
+}
+
+func (y *year) checkRemovedAccess() {
+	y.alice.wantExit(8, "doproxy status")
+	y.wantAdminPage("alice", http.StatusUnauthorized)
+	y.wantAdminPage("owner", http.StatusOK)
+
+	y.wantIn(y.typed("doproxy apply --dry-run -f "+y.lastCopyWith("alice")+"/pools.yml"), "brings back user alice")
+}
+
+// rehearseRestore follows the manual's drill, without the workers.
+func (y *year) rehearseRestore() {
+	y.write("simulator.yml", simulatorAddress)
+	y.typed("doproxy verify --repair") // writes a backup now
+
+	for line := range strings.Lines(y.manual("docs/disaster-recovery.md", "Rehearse a restore")) {
+		line = strings.TrimSpace(line)
+		switch {
+		case strings.Contains(line, "backup download"):
+			y.typed(strings.Replace(line, "URL", hubFolder, 1))
+			y.removeWorkers("backup.yml")
+		case strings.Contains(line, "launch"):
+			y.typed(line + " --yes simulator.yml")
+		case strings.Contains(line, "status"):
+			y.typed(line)
+			y.wantRelease(y.drillAddress())
+		default:
+			y.typed(line + " --yes")
+		}
+	}
+}
