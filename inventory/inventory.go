@@ -352,6 +352,10 @@ type ErrorRate struct {
 	Requests    float64 `json:"requests"`
 	AppErrors   float64 `json:"app_errors,omitempty"`
 	ProxyErrors float64 `json:"proxy_errors,omitempty"`
+	// CutOff is the part of AppErrors whose responses did not finish, and Abandoned the part of ProxyErrors whose clients gave up. Older
+	// versions omit both.
+	CutOff    float64 `json:"cut_off,omitempty"`
+	Abandoned float64 `json:"abandoned,omitempty"`
 	// Failures is the number of failed requests behind the rates. Older versions omit it.
 	Failures int64 `json:"failures,omitempty"`
 	// LatestRequests and LatestFailures are the counts of about the last 10 seconds. They are set only until a pool has recovered.

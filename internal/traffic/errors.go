@@ -122,6 +122,7 @@ func (w poolOutcomes) rate(now time.Time) inventory.ErrorRate {
 	proxy := w.proxy.Since(r.Start).Failures
 	return inventory.ErrorRate{
 		Requests: perSecond(r.Counts.Requests), AppErrors: perSecond(r.Counts.Failures - proxy), ProxyErrors: perSecond(proxy),
+		CutOff: perSecond(w.cutOff.Since(r.Start).Failures), Abandoned: perSecond(w.abandoned.Since(r.Start).Failures),
 		Failures: r.Counts.Failures,
 	}
 }
@@ -133,6 +134,7 @@ func isSimilar(now, last inventory.ErrorRate) bool {
 	a, b := verdict.Report(now), verdict.Report(last)
 	return isElevated(now) == isElevated(last) && a.IsBad(verdict.Health) == b.IsBad(verdict.Health) && a.Latest() == b.Latest() &&
 		isClose(a.Requests, b.Requests) && isClose(a.AppErrors, b.AppErrors) && isClose(a.ProxyErrors, b.ProxyErrors) &&
+		isClose(a.CutOff, b.CutOff) && isClose(a.Abandoned, b.Abandoned) &&
 		isClose(a.Failures, b.Failures) && isClose(a.LatestRequests, b.LatestRequests) && a.IsUnconfirmed == b.IsUnconfirmed
 }
 

@@ -33,6 +33,7 @@ func (c *Collector) countHung(entries []accesslog.Entry, last, now *haproxy.Traf
 
 	for i := range hung {
 		e := &hung[i] // it shares memory with the whole log
+		c.outcomes.expectAbandoned(strings.Clone(e.Pool))
 		c.o.HAProxy.CountHung(haproxy.HungRequest{Pool: strings.Clone(e.Pool), Server: strings.Clone(e.Server), Split: strings.Clone(e.Split)})
 	}
 }

@@ -20,6 +20,11 @@ type outcomes struct {
 type poolOutcomes struct {
 	all   verdict.Window
 	proxy verdict.Window // the failures that HAProxy generated
+	// cutOff and abandoned are parts of the application's and of HAProxy's failures. nextAbandoned is for the next period.
+	cutOff, abandoned verdict.Window
+	nextAbandoned     int64
+	// hasServed means that this node has seen the pool with a serving droplet.
+	hasServed bool
 	// openChecks are the route checks that may still be in progress.
 	openChecks int64
 	// failedAt is when the pool was last failing. It is zero once requests have succeeded.
@@ -32,8 +37,13 @@ func (o *outcomes) addPools(p *Period, last, now *haproxy.Traffic, before, state
 	o.pools = make(map[string]poolOutcomes, len(known))
 	for name := range state.Pools.Keys() {
 		all, app := increase(last.Pools[name], now.Pools[name]), increase(last.Apps[name], now.Apps[name])
+		w := known[name]
+		w.hasServed = w.hasServed || hasServingDroplet(before, name)
 		proxyFailures := p.Pools[name].Proxy5xx
 		switch isTCP := now.Pools[name].Requests == 0; {
+		case !w.hasServed && isNew(state.Pools.Get(name), at):
+			w = poolOutcomes{openChecks: w.openChecks}
+			proxyFailures = 0
 		case isTCP:
 			proxyFailures = all.Failures
 		case proxyFailures > 0 && (isClosed(before, name) || isClosed(state, name)):
@@ -41,7 +51,6 @@ func (o *outcomes) addPools(p *Period, last, now *haproxy.Traffic, before, state
 		}
 		// Only a server's response is a success, so denials, redirects and requests in progress are neutral. So are route checks, whose
 		// outcome is not known here.
-		w := known[name]
 		responses := max(0, app.Responses-app.ServerErrors-app.CutOff)
 		failed := app.ServerErrors + app.CutOff + proxyFailures
 		checks := w.openChecks + all.RouteChecks
@@ -54,11 +63,32 @@ func (o *outcomes) addPools(p *Period, last, now *haproxy.Traffic, before, state
 
 		w.all = w.all.Add(at, verdict.Counts{Requests: successes + failures, Failures: failures})
 		w.proxy = w.proxy.Add(at, verdict.Counts{Failures: min(failures, proxyFailures)})
+		w.cutOff = w.cutOff.Add(at, verdict.Counts{Failures: min(failures, app.CutOff)})
+		w.abandoned = w.abandoned.Add(at, verdict.Counts{Failures: min(failures, proxyFailures, w.nextAbandoned)})
+		w.nextAbandoned = 0
 		if r := verdict.Health.Judge(w.all, at); r.Verdict == verdict.Good { // a later error must not revive an outage that has ended
 			w.all = slices.DeleteFunc(w.all, func(i verdict.Interval) bool { return i.Time.Before(r.Start) })
 		}
 		o.pools[name] = w
 	}
+}
+
+// expectAbandoned records that HAProxy's next sample has an abandoned request among a pool's failures.
+func (o *outcomes) expectAbandoned(pool string) {
+	if w, isKnown := o.pools[pool]; isKnown {
+		w.nextAbandoned++
+		o.pools[pool] = w
+	}
+}
+
+// isNew reports whether a pool was created lately, and is to have droplets. The limit is for an agent that starts during an outage, and
+// cannot know that the pool has served.
+func isNew(p *inventory.Pool, now time.Time) bool {
+	return p.Desired > 0 && now.Sub(p.Created) < serving.FirstBootTime
+}
+
+func hasServingDroplet(st *inventory.State, pool string) bool {
+	return slices.ContainsFunc(st.PoolServers(pool), func(d *inventory.Droplet) bool { return d.Phase == inventory.Serving })
 }
 
 // skip passes over a time that is not measured. Its route checks may still end in the next period. last is nil at the start.

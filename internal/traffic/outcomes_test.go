@@ -76,3 +76,47 @@ func TestFirstRouteCheckIsNoClient(t *testing.T) {
 		t.Errorf("got %d requests of clients, want none", got)
 	}
 }
+
+func TestOnlyANewPoolIsExcusedUntilItServes(t *testing.T) {
+	for name, test := range map[string]struct {
+		age       time.Duration
+		hasServed bool
+		want      int64
+	}{
+		"new":                 {},
+		"lost its droplets":   {hasServed: true, want: 9},
+		"agent has restarted": {age: time.Hour, want: 9},
+	} {
+		st, before := new(inventory.State), new(inventory.State)
+		st.Pools.Set("web", &inventory.Pool{Desired: 1, Created: time.Now().Add(-test.age)})
+		if test.hasServed {
+			before.Droplets.Set("web-0", &inventory.Droplet{Name: "web-0", Pool: "web", Phase: inventory.Serving})
+		}
+		now := &haproxy.Traffic{Pools: map[string]haproxy.TrafficCounts{"web": {Requests: 9}}}
+
+		var o outcomes
+		o.addPools(&Period{Pools: Table{"web": {Proxy5xx: 9}}}, &haproxy.Traffic{}, now, before, st)
+		if got := o.pools["web"].all.Since(time.Time{}).Failures; got != test.want {
+			t.Errorf("%s: got %d failures, want %d", name, got, test.want)
+		}
+	}
+}
+
+func TestRatesTellKindsOfFailuresApart(t *testing.T) {
+	st := inventory.NewState()
+	st.Pools.Set("web", &inventory.Pool{})
+	now := &haproxy.Traffic{
+		Pools: map[string]haproxy.TrafficCounts{"web": {Requests: 100}},
+		Apps:  map[string]haproxy.TrafficCounts{"web": {Responses: 70, ServerErrors: 30, CutOff: 20}},
+	}
+	o := outcomes{pools: map[string]poolOutcomes{"web": {}}}
+	for range 10 {
+		o.expectAbandoned("web")
+	}
+
+	o.addPools(&Period{Pools: Table{"web": {Proxy5xx: 30}}}, &haproxy.Traffic{}, now, st, st)
+	want := inventory.ErrorRate{Requests: 10, AppErrors: 5, CutOff: 2, ProxyErrors: 3, Abandoned: 1, Failures: 80}
+	if got := o.pools["web"].rate(time.Now()); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}

@@ -5,11 +5,15 @@ package serving
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
+
+// FirstBootTime is how long a pool may wait for its first droplet before it is down.
+const FirstBootTime = 10 * time.Minute
 
 // Obstacle is why a pool cannot take traffic.
 type Obstacle struct {

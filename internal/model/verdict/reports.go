@@ -25,6 +25,8 @@ func ReportOf(st *inventory.State, pool string) (sum Report) {
 		sum.Requests += r.Requests
 		sum.AppErrors += r.AppErrors
 		sum.ProxyErrors += r.ProxyErrors
+		sum.CutOff += r.CutOff
+		sum.Abandoned += r.Abandoned
 		sum.Failures += max(r.Failures, int64((r.AppErrors+r.ProxyErrors)*ReportSeconds))
 		sum.LatestRequests += r.LatestRequests
 		sum.LatestFailures += r.LatestFailures
