@@ -31,7 +31,7 @@ func TestEntriesAreComplete(t *testing.T) {
 			}
 			continue
 		}
-		want := condition.Entry{Type: e.Type, Kind: e.Kind, Meaning: e.Meaning, Parameters: e.Parameters, Traits: e.Traits}
+		want := condition.Entry{Type: e.Type, Kind: e.Kind, Meaning: e.Meaning, Parameters: e.Parameters, Traits: e.Traits, Tone: e.Tone}
 		if diff := cmp.Diff(want, e); diff != "" {
 			t.Errorf("%s has fields that are only for conditions (-want +got):\n%s", e.Type, diff)
 		}

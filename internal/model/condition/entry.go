@@ -9,6 +9,8 @@ type Entry struct {
 	Meaning    string // for the reference, in whole sentences
 	Parameters []string
 	Traits     Trait
+	// Tone is that of its events. If it is Unset, see ToneOf.
+	Tone Tone
 
 	// The other fields are only for conditions, which need at least a severity and a fix.
 
@@ -55,7 +57,7 @@ type Paging struct {
 	Immediate bool
 	// NeedsAction sends the incident to webhooks with needs_action, because no event with a fix announces it.
 	NeedsAction bool
-	// AddsImpact appends whether clients are affected, because the condition's message does not say.
+	// AddsImpact begins pages and problems with what clients get, because the condition's message does not say.
 	AddsImpact bool
 	// Never opens no incident.
 	Never bool

@@ -19,6 +19,12 @@ const (
 	ParameterWebhook   = "webhook"
 )
 
+// Names of the parameters of a fix that returns to an earlier generation.
+const (
+	ParameterGeneration = "generation"  // the one that fails
+	ParameterRollbackTo = "rollback_to" // the one to restore
+)
+
 // Names of the parameters of incidents. Package webhook describes them.
 const (
 	ParameterKey         = "key"

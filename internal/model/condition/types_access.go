@@ -42,7 +42,7 @@ var accessTypes = []Entry{
 			"A new machine that reuses a node name starts a new log.",
 	},
 	{
-		Type: AuditFailing, Kind: Condition, Severity: Warning,
+		Type: AuditFailing, Kind: Condition, Severity: Warning, Tone: Failure,
 		Meaning: "A node cannot write its audit log. Calls are still served, and recent entries are buffered in memory.",
 		Fix:     "Free disk space.",
 	},
@@ -91,7 +91,7 @@ var accessTypes = []Entry{
 		Parameters: []string{"address", "count", "credential", "identity", "method", "outcome", "request_id", "role", "target"},
 	},
 	{
-		Type: inventory.EventCallRefused, Kind: Event,
+		Type: inventory.EventCallRefused, Kind: Event, Tone: Failure,
 		Meaning:    "An API call is denied. Repeats are aggregated. See doproxy events --audit.",
 		Parameters: []string{"address", "count", "credential", "identity", "method", "outcome", "request_id", "role", "target"},
 	},

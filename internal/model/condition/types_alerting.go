@@ -22,19 +22,19 @@ var alertingTypes = []Entry{
 		Paging:  Paging{Never: true},
 	},
 	{
-		Type: HeartbeatFailing, Kind: Condition, Severity: Warning,
+		Type: HeartbeatFailing, Kind: Condition, Severity: Warning, Tone: Failure,
 		Meaning: "Requests to notifications.heartbeat_url fail.",
 		Fix:     "Check the URL.",
 	},
 	{
-		Type: WebhookFailing, Kind: Condition, Severity: Warning,
+		Type: WebhookFailing, Kind: Condition, Severity: Warning, Tone: Failure,
 		Meaning:    "Webhook delivery is failing. Events are queued for a day.",
 		Fix:        "Check the receiver with doproxy webhook test NAME.",
 		Parameters: []string{ParameterWebhook},
 	},
 
 	{
-		Type: IncidentResolved, Kind: Event,
+		Type: IncidentResolved, Kind: Event, Tone: Success,
 		Meaning: "An incident's condition has cleared. It has the same key.",
 		Parameters: []string{
 			ParameterKey, ParameterCondition, ParameterSeverity, ParameterSince, ParameterLaunchName, ParameterClusterUID,
@@ -42,7 +42,7 @@ var alertingTypes = []Entry{
 		},
 	},
 	{
-		Type: IncidentStarted, Kind: Event,
+		Type: IncidentStarted, Kind: Event, Tone: Failure,
 		Meaning: "A condition has lasted long enough to notify a webhook.",
 		Parameters: []string{
 			ParameterKey, ParameterCondition, ParameterSeverity, ParameterNeedsAction, ParameterSince,
@@ -50,9 +50,13 @@ var alertingTypes = []Entry{
 		},
 	},
 	{
-		Type: WebhookDropped, Kind: Event,
+		Type: WebhookDropped, Kind: Event, Tone: Caution,
 		Meaning:    "Delivery resumes after expired or rejected events were dropped.",
 		Parameters: []string{ParameterWebhook, ParameterCount},
 	},
-	{Type: WebhookTest, Kind: Event, Meaning: "Sent by doproxy webhook test, and not recorded."},
+	{
+		Type: WebhookTest, Kind: Event,
+		Meaning:    "Sent by doproxy webhook test, and recorded if a failing webhook accepts it.",
+		Parameters: []string{ParameterWebhook},
+	},
 }

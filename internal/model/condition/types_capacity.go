@@ -30,7 +30,7 @@ const (
 
 var capacityTypes = []Entry{
 	{
-		Type: AutoscalerFailing, Kind: Condition, Severity: Warning,
+		Type: AutoscalerFailing, Kind: Condition, Severity: Warning, Tone: Failure,
 		Meaning:    "At least 10% of requests returned 5xx for a minute without overload. The pool is not resized.",
 		Fix:        "Check the application.",
 		Parameters: []string{"share"},
@@ -142,7 +142,7 @@ var capacityTypes = []Entry{
 		Guide:   Guide{Links: []Link{ToSize}},
 	},
 	{
-		Type: VariantRefused, Kind: Condition, Severity: Warning,
+		Type: VariantRefused, Kind: Condition, Severity: Warning, Tone: Failure,
 		Meaning:    "DigitalOcean rejects a variant. Other available variants are used until a retry succeeds.",
 		Fix:        noFix,
 		Parameters: []string{ParameterVariant},
@@ -151,13 +151,13 @@ var capacityTypes = []Entry{
 		Guide:      Guide{Links: []Link{ToSize}},
 	},
 	{
-		Type: RegionBack, Kind: EventAndCondition, Severity: Info,
+		Type: RegionBack, Kind: EventAndCondition, Severity: Info, Tone: Success,
 		Meaning:  "A region is reachable again. Replacements elsewhere are kept until it is stable.",
 		Fix:      noFix,
 		Progress: Background,
 	},
 	{
-		Type: RegionOutage, Kind: EventAndCondition, Severity: Warning,
+		Type: RegionOutage, Kind: EventAndCondition, Severity: Warning, Tone: Failure,
 		Meaning: "All of a pool's droplets in one region are unreachable, while most others are up. " +
 			"They are kept, and replacements are created in other regions.",
 		Fix:      "Check DigitalOcean's status page and the load balancers' connectivity.",
@@ -176,6 +176,6 @@ var capacityTypes = []Entry{
 		Fix:     noFix,
 	},
 
-	{Type: RegionRecovered, Kind: Event, Meaning: "A recovered region returns to normal use."},
+	{Type: RegionRecovered, Kind: Event, Tone: Success, Meaning: "A recovered region returns to normal use."},
 	{Type: GuardConfirmed, Kind: Event, Meaning: "A removal blocked by the scale-in guard is confirmed."},
 }

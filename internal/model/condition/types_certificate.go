@@ -79,7 +79,7 @@ var certificateTypes = []Entry{
 		Guide:      Guide{Links: []Link{ToCertificates}},
 	},
 	{
-		Type: HTTPSRefused, Kind: EventAndCondition, Severity: Warning,
+		Type: HTTPSRefused, Kind: EventAndCondition, Severity: Warning, Tone: Failure,
 		Meaning:    "The CA rejected an order. It is retried later, or immediately after doproxy verify --repair.",
 		Fix:        "Correct the cause in the message.",
 		Parameters: []string{ParameterHost},
@@ -147,7 +147,7 @@ var certificateTypes = []Entry{
 		Meaning:    "A host's first TLS certificate is issued.",
 		Parameters: []string{ParameterHost},
 	},
-	{Type: HTTPSRemoved, Kind: Event, Meaning: "A custom certificate is removed."},
+	{Type: HTTPSRemoved, Kind: Event, Tone: Caution, Meaning: "A custom certificate is removed."},
 	{
 		Type: HTTPSRenewed, Kind: Event,
 		Meaning:    "A TLS certificate is renewed.",

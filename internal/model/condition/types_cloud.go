@@ -52,7 +52,7 @@ var cloudTypes = []Entry{
 		Traits:  APIRateLimit | TemporaryLimit,
 	},
 	{
-		Type: BatchFailed, Kind: Condition, Severity: Info,
+		Type: BatchFailed, Kind: Condition, Severity: Info, Tone: Failure,
 		Meaning: "Bulk deletion failed, so droplets are deleted one by one.",
 		Fix:     noFix,
 	},
@@ -67,7 +67,7 @@ var cloudTypes = []Entry{
 		Fix:     "Set firewalls.managed to true, or to false to accept that.",
 	},
 	{
-		Type: FirewallFailed, Kind: Condition, Severity: Warning,
+		Type: FirewallFailed, Kind: Condition, Severity: Warning, Tone: Failure,
 		Meaning: "The leader cannot read or change a managed firewall.",
 		Fix:     "Check the token's firewall scopes.",
 	},
@@ -77,12 +77,12 @@ var cloudTypes = []Entry{
 		Fix:     noFix,
 	},
 	{
-		Type: ProjectFailed, Kind: Condition, Severity: Warning,
+		Type: ProjectFailed, Kind: Condition, Severity: Warning, Tone: Failure,
 		Meaning: "Resources cannot be moved into their DigitalOcean project. They keep serving.",
 		Fix:     "Check the project's name and the token's project scopes.",
 	},
 	{
-		Type: TagLost, Kind: Condition, Severity: Warning,
+		Type: TagLost, Kind: Condition, Severity: Warning, Tone: Failure,
 		Meaning: "The cluster's tag was deleted and is being restored on all droplets.",
 		Fix:     noFix,
 	},

@@ -71,7 +71,7 @@ var dropletTypes = []Entry{
 		Guide:   Guide{Links: []Link{ToDroplets}},
 	},
 	{
-		Type: DropletFailed, Kind: Condition, Severity: Warning,
+		Type: DropletFailed, Kind: Condition, Severity: Warning, Tone: Failure,
 		Meaning: "A new droplet failed before serving and is replaced.",
 		Fix:     noFix,
 		Paging:  Paging{AddsImpact: true},
@@ -133,7 +133,7 @@ var dropletTypes = []Entry{
 		Guide:   Guide{Links: []Link{ToDroplets}},
 	},
 	{
-		Type: DropletRefused, Kind: Condition, Severity: Warning,
+		Type: DropletRefused, Kind: Condition, Severity: Warning, Tone: Failure,
 		Meaning: "DigitalOcean rejected a deletion, or the droplet is a load balancer.",
 		Fix:     "Correct the cause in the message.",
 		Paging:  Paging{AddsImpact: true},
@@ -212,26 +212,29 @@ var dropletTypes = []Entry{
 		Traits:  IntermediateStep,
 	},
 	{
-		Type: DropletDeleted, Kind: Event,
+		Type: DropletDeleted, Kind: Event, Tone: Caution,
 		Meaning: "DigitalOcean confirms a deletion.",
 		Traits:  RemovalStep,
 	},
 	{
-		Type: DropletDeleting, Kind: Event,
+		Type: DropletDeleting, Kind: Event, Tone: Caution,
 		Meaning: "A droplet is removed from HAProxy before deletion, or is no longer kept.",
 		Traits:  IntermediateStep | RemovalStep,
 	},
-	{Type: DropletDied, Kind: Event, Meaning: "A droplet disappears before or soon after it starts serving. It counts as a pool failure."},
 	{
-		Type: DropletDraining, Kind: Event,
+		Type: DropletDied, Kind: Event, Tone: Failure,
+		Meaning: "A droplet disappears before or soon after it starts serving. It counts as a pool failure.",
+	},
+	{
+		Type: DropletDraining, Kind: Event, Tone: Caution,
 		Meaning: "A droplet stops receiving new sessions.",
 		Traits:  IntermediateStep | RemovalStep,
 	},
 	{
-		Type: DropletEjected, Kind: Event,
+		Type: DropletEjected, Kind: Event, Tone: Caution,
 		Meaning: "An outlier is temporarily ejected: it passes health checks but performs far worse than its pool.",
 	},
-	{Type: DropletKept, Kind: Event, Meaning: "A replaced droplet is removed from HAProxy and kept for a rollback."},
+	{Type: DropletKept, Kind: Event, Tone: Caution, Meaning: "A replaced droplet is removed from HAProxy and kept for a rollback."},
 	{Type: DropletReadmitted, Kind: Event, Meaning: "An ejected droplet returns to rotation."},
 	{
 		Type: DropletRequested, Kind: Event,
@@ -239,11 +242,11 @@ var dropletTypes = []Entry{
 		Traits:  IntermediateStep,
 	},
 	{
-		Type: DropletServing, Kind: Event,
+		Type: DropletServing, Kind: Event, Tone: Success,
 		Meaning: "A droplet is healthy on a quorum of nodes and receives traffic, or a draining droplet returns to service.",
 	},
 	{Type: DropletsCreateRequested, Kind: Event, Meaning: "A request creates droplets."},
-	{Type: DropletsDeleteRequested, Kind: Event, Meaning: "A request deletes droplets."},
+	{Type: DropletsDeleteRequested, Kind: Event, Tone: Caution, Meaning: "A request deletes droplets."},
 	{Type: DropletsImportRequested, Kind: Event, Meaning: "An import is requested."},
 	{Type: DropletsProtected, Kind: Event, Meaning: "Droplets are protected from deletion."},
 	{Type: DropletsUnprotected, Kind: Event, Meaning: "Deletion protection is removed."},

@@ -35,7 +35,7 @@ var haproxyTypes = []Entry{
 		Fix:       "Restart it.",
 		Family:    Machine,
 		SymptomOf: []inventory.EventType{inventory.EventNodeRestarting, inventory.EventNodeDrained},
-		Paging:    Paging{Outage: NodeOutage, NeedsAction: true},
+		Paging:    Paging{Outage: NodeOutage, NeedsAction: true, AddsImpact: true},
 		Guide:     Guide{Links: []Link{ToNodes}},
 		Traits:    VisibleInNode,
 	},
@@ -58,7 +58,7 @@ var haproxyTypes = []Entry{
 		Guide:   Guide{Links: []Link{ToNodes}},
 	},
 	{
-		Type: HAProxyRefused, Kind: Condition, Severity: Warning,
+		Type: HAProxyRefused, Kind: Condition, Severity: Warning, Tone: Failure,
 		Meaning: "HAProxy rejected a configuration and keeps the previous one.",
 		Fix:     "Fix the error, then run doproxy reload --all.",
 		Family:  Machine,
@@ -103,7 +103,7 @@ var haproxyTypes = []Entry{
 		Guide:   Guide{Links: []Link{ToRouting}},
 	},
 	{
-		Type: TrafficReverted, Kind: EventAndCondition, Severity: Warning,
+		Type: TrafficReverted, Kind: EventAndCondition, Severity: Warning, Tone: Failure,
 		Meaning: "A traffic shift failed its analysis. It was rolled back, unless the previous pools could not serve.",
 		Fix:     "Fix the cause, then repeat doproxy traffic.",
 		Paging:  Paging{Immediate: true, NeedsAction: true},

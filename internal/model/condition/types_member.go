@@ -66,12 +66,12 @@ var memberTypes = []Entry{
 	},
 
 	{Type: MemberAdded, Kind: Event, Meaning: "An existing server joined a pool. It gets requests once it passes its health check."},
-	{Type: MemberDrainRequested, Kind: Event, Meaning: "`doproxy drain` took a member out of rotation."},
-	{Type: MemberRemoved, Kind: Event, Meaning: "A server was drained and left its pool. It keeps running."},
-	{Type: MemberServing, Kind: Event, Meaning: "A member passed its health check and gets requests."},
+	{Type: MemberDrainRequested, Kind: Event, Tone: Caution, Meaning: "`doproxy drain` took a member out of rotation."},
+	{Type: MemberRemoved, Kind: Event, Tone: Caution, Meaning: "A server was drained and left its pool. It keeps running."},
+	{Type: MemberServing, Kind: Event, Tone: Success, Meaning: "A member passed its health check and gets requests."},
 	{Type: MemberUndrainRequested, Kind: Event, Meaning: "`doproxy undrain` asked for a member to return once it is healthy."},
 	{
-		Type: ImportRefused, Kind: Event,
+		Type: ImportRefused, Kind: Event, Tone: Failure,
 		Meaning:    "A droplet cannot be imported.",
 		Parameters: []string{ParameterDropletID, ParameterMissing, ParameterReason},
 	},

@@ -52,6 +52,7 @@ var nodeTypes = []Entry{
 		Type: NodeCutOff, Kind: Condition, Severity: Critical,
 		Meaning: "A node cannot reach a pool's servers while others can. If the pool has requests, the node's traffic moves.",
 		Fix:     "Check its VPC and the droplets' firewall.",
+		Paging:  Paging{AddsImpact: true},
 		Guide:   Guide{Links: []Link{ToNodes}},
 	},
 	{
@@ -90,7 +91,7 @@ var nodeTypes = []Entry{
 		Type: NodeNoInternet, Kind: Condition, Severity: Critical,
 		Meaning: "A node is cut off from the internet. Its traffic moves, and it is not replaced.",
 		Fix:     "Check its public network interface and firewall.",
-		Paging:  Paging{NeedsAction: true},
+		Paging:  Paging{NeedsAction: true, AddsImpact: true},
 		Guide:   Guide{Links: []Link{ToNodes}},
 	},
 	{
@@ -123,12 +124,12 @@ var nodeTypes = []Entry{
 		Fix:       "Start its agent. If it is permanently gone, run doproxy cluster member delete NODE, or with etcd doproxy node delete NODE.",
 		Family:    Machine,
 		SymptomOf: []inventory.EventType{inventory.EventNodeRestarting, inventory.EventNodeDrained},
-		Paging:    Paging{Outage: NodeOutage, NeedsAction: true},
+		Paging:    Paging{Outage: NodeOutage, NeedsAction: true, AddsImpact: true},
 		Guide:     Guide{Links: []Link{ToNodes}},
 		Traits:    VisibleInNode,
 	},
 	{
-		Type: NodeUnreachable, Kind: Condition, Severity: Warning,
+		Type: NodeUnreachable, Kind: Condition, Severity: Warning, Tone: Failure,
 		Meaning: "Other nodes cannot connect to a node's public address. That alone moves no traffic.",
 		Fix:     "Check its firewall and its load, or drain it.",
 		Guide:   Guide{Links: []Link{ToNodes}},
@@ -192,14 +193,14 @@ var nodeTypes = []Entry{
 	},
 
 	{Type: inventory.EventAgentRestarted, Kind: Event, Meaning: "An agent restart is requested."},
-	{Type: NodeBack, Kind: Event, Meaning: "An unresponsive node reports again."},
+	{Type: NodeBack, Kind: Event, Tone: Success, Meaning: "An unresponsive node reports again."},
 	{Type: inventory.EventNodeForgotten, Kind: Event, Meaning: "An unresponsive node is removed from the cluster."},
 	{Type: NodeReleased, Kind: Event, Meaning: "The scale-in guard no longer blocks any removal."},
-	{Type: inventory.EventNodeUndrained, Kind: Event, Meaning: "A node is put back into service."},
+	{Type: inventory.EventNodeUndrained, Kind: Event, Tone: Success, Meaning: "A node is put back into service."},
 	{Type: LoadBalancerAdded, Kind: Event, Meaning: "A new load balancer is serving and is a member of the store."},
 	{
-		Type: LoadBalancerFailed, Kind: Event,
+		Type: LoadBalancerFailed, Kind: Event, Tone: Failure,
 		Meaning: "A new load balancer could not be created or set up. The leader retries with backoff.",
 	},
-	{Type: LoadBalancerRemoved, Kind: Event, Meaning: "A load balancer has left the cluster and its droplet is deleted."},
+	{Type: LoadBalancerRemoved, Kind: Event, Tone: Caution, Meaning: "A load balancer has left the cluster and its droplet is deleted."},
 }

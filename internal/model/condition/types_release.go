@@ -44,7 +44,7 @@ var releaseTypes = []Entry{
 		Guide:    Guide{Links: []Link{ToLogs}},
 	},
 	{
-		Type: RolloutFailed, Kind: Condition, Severity: Warning,
+		Type: RolloutFailed, Kind: Condition, Severity: Warning, Tone: Failure,
 		Meaning: "New droplets crashed or failed requests, so the rollout is paused.",
 		Fix:     "Apply a fixed template, or roll back with doproxy rollback POOL.",
 		Family:  Deployment,
@@ -53,7 +53,7 @@ var releaseTypes = []Entry{
 		Traits:  FailedRelease,
 	},
 	{
-		Type: RolloutOutage, Kind: Condition, Severity: Warning,
+		Type: RolloutOutage, Kind: Condition, Severity: Warning, Tone: Failure,
 		Meaning: "The old and the new droplets both fail, so the rollout waits. Or it has completed, and most requests fail.",
 		Fix:     "Check what they share, such as a database or a queue.",
 		Traits:  WarnsAfterRollout,
@@ -77,7 +77,7 @@ var releaseTypes = []Entry{
 		Guide:   Guide{Links: []Link{ToReleases}},
 	},
 	{
-		Type: RolloutReverted, Kind: EventAndCondition, Severity: Warning,
+		Type: RolloutReverted, Kind: EventAndCondition, Severity: Warning, Tone: Failure,
 		Meaning: "A failed release is rolled back.",
 		Fix:     "Apply a fixed template.",
 		Paging:  Paging{Immediate: true, NeedsAction: true, AddsImpact: true},
@@ -108,7 +108,7 @@ var releaseTypes = []Entry{
 		Guide:   Guide{Links: []Link{ToReleases}},
 	},
 	{
-		Type: ReleaseFailed, Kind: EventAndCondition, Severity: Warning,
+		Type: ReleaseFailed, Kind: EventAndCondition, Severity: Warning, Tone: Failure,
 		Meaning:  "A release command failed or timed out. `doproxy rollout status` shows its log.",
 		Fix:      "Deploy a fixed release, or retry or skip the command.",
 		Family:   Deployment,
@@ -128,7 +128,7 @@ var releaseTypes = []Entry{
 		Traits:   FailedRelease,
 	},
 	{
-		Type: JobFailed, Kind: Condition, Severity: Warning,
+		Type: JobFailed, Kind: Condition, Severity: Warning, Tone: Failure,
 		Meaning:  "A job's last run failed, timed out or has no known result.",
 		Fix:      "Read its output in `doproxy job list POOL`, then repeat it with `doproxy job run POOL JOB`.",
 		Progress: Unrelated,
@@ -149,15 +149,15 @@ var releaseTypes = []Entry{
 		Guide:    Guide{Links: []Link{ToJobs}},
 	},
 
-	{Type: RolloutComplete, Kind: Event, Meaning: "All droplets run the current template."},
-	{Type: RolloutInconclusive, Kind: Event, Meaning: "Canary analysis is inconclusive. Promote or undo the rollout."},
+	{Type: RolloutComplete, Kind: Event, Tone: Success, Meaning: "All droplets run the current template."},
+	{Type: RolloutInconclusive, Kind: Event, Tone: Caution, Meaning: "Canary analysis is inconclusive. Promote or undo the rollout."},
 	{Type: RolloutPassed, Kind: Event, Meaning: "A canary passes analysis and the rollout continues."},
 	{Type: RolloutPromoted, Kind: Event, Meaning: "A canary is promoted manually."},
 	{Type: RolloutRestarted, Kind: Event, Meaning: "Replacement of all droplets is requested."},
-	{Type: RolloutResumed, Kind: Event, Meaning: "A rollout is resumed."},
-	{Type: RolloutUndone, Kind: Event, Meaning: "A pool is rolled back manually."},
+	{Type: RolloutResumed, Kind: Event, Tone: Success, Meaning: "A rollout is resumed."},
+	{Type: RolloutUndone, Kind: Event, Tone: Caution, Meaning: "A pool is rolled back manually."},
 	{
-		Type: RolloutUnverified, Kind: Event,
+		Type: RolloutUnverified, Kind: Event, Tone: Caution,
 		Meaning: "A rollout completes without evidence that its requests succeed. Check the application.",
 	},
 	{Type: ReleaseInherited, Kind: Event, Meaning: "A linked pool took the release of its source."},

@@ -3,7 +3,6 @@ package view
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -63,25 +62,10 @@ func EventSubject(e *pb.Event) string {
 	return ID(cmp.Or(e.GetDroplet(), e.GetPool(), e.GetNode(), "cluster"))
 }
 
-// The types of events that stand out, by their last word.
-var (
-	failures = regexp.MustCompile(`\.(died|fail|lost|outage|refused|silent|stopped|unreachable|unusable)`)
-	removals = regexp.MustCompile(`\.(cut|delet|drain|eject|held|kept|leaving|paused|removed|rewound|waiting)`)
-	returns  = regexp.MustCompile(`\.(back|complete|recovered|resumed|serving|undrained)$`)
-)
+var eventTones = map[condition.Tone]Tone{condition.Routine: Busy, condition.Success: Good, condition.Caution: Warn, condition.Failure: Bad}
 
 // EventTone says how a person should take a type of events.
-func EventTone(kind string) Tone {
-	switch {
-	case failures.MatchString(kind):
-		return Bad
-	case removals.MatchString(kind):
-		return Warn
-	case returns.MatchString(kind):
-		return Good
-	}
-	return Busy
-}
+func EventTone(kind string) Tone { return eventTones[condition.ToneOf(kind)] }
 
 // Together joins consecutive events of one type about droplets of one pool. It keeps the message if they all share it.
 func Together(events []*pb.Event) (all []*pb.Event) {
