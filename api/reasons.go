@@ -87,7 +87,7 @@ const (
 	ReasonPlanChanged = "PLAN_CHANGED"
 	// ReasonContended says that others changed the same thing again and again; nothing was changed.
 	ReasonContended = "CONTENDED"
-	// ReasonOverridden says that another request replaced the one that is followed.
+	// ReasonOverridden says that the request that is followed was replaced by another one, or rolled back.
 	ReasonOverridden = "OVERRIDDEN"
 )
 
