@@ -2,10 +2,10 @@ package node
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/internal/model/healthcheck"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -47,6 +47,14 @@ func (s *serverStates) isDrainBetween(a, b inventory.Revision) bool {
 	})
 }
 
+// checkDetail returns what a check's HTTP status means little without.
+func checkDetail(p *inventory.Pool, d *inventory.Droplet) string {
+	if p.Worker {
+		return healthcheck.OfWorker
+	}
+	return ", Host: " + haproxy.HealthCheckHost(new(p.BackendOf(d))) // many applications go by that header
+}
+
 func (s *serverStates) read(st *inventory.State, droplets []*inventory.Droplet, sample haproxy.Sample) {
 	rechecks := s.rechecks
 	s.droplets, s.states, s.rechecks = nil, nil, map[string]recheck{}
@@ -66,8 +74,8 @@ func (s *serverStates) read(st *inventory.State, droplets []*inventory.Droplet, 
 		if d.Phase == inventory.Serving && state.Health == inventory.Up {
 			continue
 		}
-		if p := st.Pools.Get(d.Pool); p != nil && strings.HasPrefix(state.Check, "L7STS") { // many applications go by the Host header
-			state.Check += ", Host: " + haproxy.HealthCheckHost(new(p.BackendOf(d)))
+		if p := st.Pools.Get(d.Pool); p != nil && healthcheck.IsErrorResponse(state.Check) {
+			state.Check += checkDetail(p, d)
 		}
 		if p := st.Pools.Get(d.Pool); p != nil && d.Upstream != nil && d.Upstream.IsDrained && d.Phase == inventory.Booting && h.Up {
 			r := rechecks[d.Name]

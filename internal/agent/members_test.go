@@ -165,7 +165,7 @@ func TestMembersDrain(t *testing.T) {
 		e.check(clients.Stop().Err)
 		e.expect("drain app-0 --force", 0, "")
 		e.expect("drain app-1 --force", 0, "")
-		e.expect("status", 0, "no member is healthy")
+		e.expect("status", 0, "No member is healthy")
 	})
 }
 
@@ -281,7 +281,7 @@ func TestMembersAreEjectedAndShown(t *testing.T) {
 		e.Doproxy("apply", "-f", e.file(`notifications: {webhooks: [{name: pager, url: "http://127.0.0.2:9000", incidents: critical, `+
 			"secret: whsec_"+strings.Repeat("abcd", 8)+"}]}"))
 		time.Sleep(2 * time.Minute)
-		if len(receiver) != 1 || !strings.Contains(<-receiver, "no member is healthy") {
+		if len(receiver) != 1 || !strings.Contains(<-receiver, "No member is healthy") {
 			t.Error("the outage did not open exactly one incident")
 		}
 	})

@@ -77,18 +77,18 @@ func TestPagesNameTheCause(t *testing.T) {
 	}{
 		"bad deploy": {
 			stage: func(p *pages) { p.Doproxy("deploy", "web", "shop:v2"); failRequests(p) },
-			cause: `generation \d \(shop:v2\) was deployed at`, effect: "requests fail", command: "rollback web",
+			cause: `[Gg]eneration \d \(shop:v2\) was deployed at`, effect: "requests fail", command: "rollback web",
 		},
 		"deploy that fails requests": {
 			stage: func(p *pages) { failRequests(p); p.Try("deploy", "web", "shop:v2") },
-			cause: `shop:v2.*rolled back`, effect: "no outage|requests fail", command: "rollout",
+			cause: `shop:v2.*rolled back`, effect: "clients are served|requests fail", command: "rollout",
 		},
 		"deploy that crashes": {
 			stage: func(p *pages) {
 				p.SetContainer("shop:v2", dosim.ContainerBehaviour{ExitCode: 3})
 				p.Try("deploy", "web", "shop:v2")
 			},
-			cause: `generation.*exited with code 3`, effect: "no outage", command: "rollout",
+			cause: `[Gg]eneration.*exited with code 3`, effect: "clients are served", command: "rollout",
 		},
 		"crash loop": {
 			stage: func(p *pages) { p.SetContainer("shop:v1", dosim.ContainerBehaviour{ExitCode: 3}) },
@@ -96,22 +96,22 @@ func TestPagesNameTheCause(t *testing.T) {
 		},
 		"failing check": {
 			stage: func(p *pages) { p.Nodes[0].HAProxy.CutAll(true) },
-			cause: "pool.down.*fails its health check: connection", effect: "clients get errors", command: "droplet list web",
+			cause: "pool.down.*fails its health check: connection", effect: "clients get errors", command: "logs --app --pool web",
 		},
 		"expired token": {
 			stage: func(p *pages) { p.RevokeToken(agenttest.Token) },
-			cause: "DigitalOcean rejects the API token", effect: "no outage", command: "cluster rotate-token",
+			cause: "DigitalOcean rejects the API token", effect: "clients are served", command: "cluster rotate-token",
 		},
 		"account's droplet limit": {
 			stage: func(p *pages) { p.Doproxy("scale", "web=6", "--no-wait") }, accountLimit: 4,
-			cause: "droplet limit", effect: "no outage", command: "resume web",
+			cause: "droplet limit", effect: "clients are served", command: "resume web",
 		},
 		"limits.droplets": {
 			stage: func(p *pages) {
 				p.Doproxy("apply", "-f", writeFile(p.t, "limits: {droplets: 1}\n"+webhookFile(chatWebhook)))
 				p.Try("scale", "web=3", "--no-wait")
 			},
-			cause: "limits.droplets is 1", effect: "no outage", command: "apply",
+			cause: "limits.droplets is 1", effect: "clients are served", command: "apply",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

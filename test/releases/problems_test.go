@@ -79,12 +79,12 @@ func TestPausedRolloutSaysWhy(t *testing.T) {
 	run(t, shop("min: 1"), func(s site) {
 		s.expect(0, "rollout restart shop --no-wait")
 		s.expect(0, "rollout pause shop")
-		s.wantOneProblem("the rollout is paused: it was paused manually")
-		s.expect(0, "status -o json", `"shop: the rollout is paused: it was paused manually"`)
+		s.wantOneProblem("The rollout is paused: it was paused manually")
+		s.expect(0, "status -o json", `"shop: clients are served. The rollout is paused: it was paused manually"`)
 	})
 	run(t, shop("min: 1, rollout: {start: manual}"), func(s site) {
 		s.try("deploy shop shop:v2 --no-wait")
-		s.wantOneProblem("the rollout is paused: rollouts of this pool are started manually")
+		s.wantOneProblem("The rollout is paused: rollouts of this pool are started manually")
 	})
 }
 
@@ -94,7 +94,7 @@ func TestOutageHasItsCauseEverywhere(t *testing.T) {
 		s.script("shop", "v2", crashes)
 		s.expect(0, "deploy shop shop:v2 --no-wait")
 		time.Sleep(3 * time.Minute)
-		s.wantOneProblem("shop: no droplet is healthy: clients get errors; shop-0 is in a crash loop", "(shop:v2) was deployed")
+		s.wantOneProblem("shop: clients get errors. No droplet is healthy. shop-0 is in a crash loop", "(shop:v2) was deployed")
 	})
 }
 
@@ -106,10 +106,10 @@ func TestTwoFailedReleasesGetTwoCards(t *testing.T) {
 		s.try("deploy shop shop:v2")
 		s.try("apply -f " + s.file("pools:\n"+blog))
 
-		ofShop := []string{"shop: generation 2 (shop:v2) was rolled back", "cannot start", "Logs", "jobs: "}
+		ofShop := []string{"shop: clients are served. Generation 2 (shop:v2) was rolled back", "cannot start", "Logs", "jobs: "}
 		for range 20 { // blog alternates between a backoff and new attempts
 			time.Sleep(5 * time.Second)
-			s.wantCards("/", []string{"blog: no droplet", "exited with code 2", "no such module", "Logs"}, ofShop)
+			s.wantCards("/", []string{"blog: ", "o droplet", "exited with code 2", "no such module", "Logs"}, ofShop)
 		}
 		s.wantCards("/pools/jobs", ofShop)
 		s.wantList("pool list", s.problems("pool list"), s.problems("status")...)
@@ -121,7 +121,7 @@ func TestFailedMigrationIsOneProblemOfItsGroup(t *testing.T) {
 		s.script("shop", "v2", dosim.Behaviour{Container: dosim.ContainerBehaviour{ReleaseExitCode: 3, ReleaseLog: "no such column"}})
 		s.try("deploy shop shop:v2")
 		time.Sleep(10 * time.Second)
-		parts := []string{"the release command exited with code 3", "no such column", "jobs waits for pool shop"}
+		parts := []string{"The release command exited with code 3", "no such column", "jobs waits for pool shop"}
 		s.wantOneProblem(parts...)
 		s.wantCards("/", parts)
 		s.expect(0, "status", "problem: warning release.failed shop", "problem: warning release.blocked jobs")
@@ -165,7 +165,7 @@ func TestReleaseThatNeverServed(t *testing.T) {
 		cards, err := agenttest.NewBrowser(s.Nodes[0].Connect()).Cards("/")
 		s.check(err)
 		for _, got := range []string{s.problems("status")[0], cards[0]} {
-			if !strings.Contains(got, "requests fail") || strings.Contains(got, "generation") {
+			if !strings.Contains(got, "requests fail") || strings.Contains(strings.ToLower(got), "generation") {
 				s.t.Errorf("got %q, want failing requests, and no generation as their cause or fix", got)
 			}
 		}
@@ -202,7 +202,7 @@ func TestNewPoolBesideACatchAll(t *testing.T) {
 
 		s.check(s.Cloud.SetSoldOut(s.Context(), dosim.SoldOut{Size: s.State().Pools.Get("blog").Template.Size, Listed: true}))
 		time.Sleep(3 * time.Minute)
-		s.wantCards("/", []string{"no droplet is serving yet; creates are in backoff", "template.size"})
+		s.wantCards("/", []string{"no droplet is serving yet. Creates are in backoff", "template.size"})
 		s.wantTexts("status", s.problems("status"), []string{"template.size"})
 		s.expect(0, "logs --app --pool blog", "cannot start")
 	})

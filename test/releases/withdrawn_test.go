@@ -71,7 +71,7 @@ func TestWithdrawnSecretIsNamedWhereRollbackIsOffered(t *testing.T) {
 
 		s.script("shop", "v2", crashes)
 		time.Sleep(2 * time.Minute)
-		s.expect(0, "status", "generation 3 changed only secret DB", "`doproxy rollback shop` (which "+warning)
+		s.expect(0, "status", "Generation 3 changed only secret DB", "`doproxy rollback shop` (which "+warning)
 
 		output := s.expect(0, "rollback shop --to 1 --dry-run", warning)
 		s.expect(0, regexp.MustCompile(`deploy shop shop:v1@sha256:\w+`).FindString(output))
@@ -84,7 +84,7 @@ func TestWithdrawnSecretIsNamedWhereRollbackIsOffered(t *testing.T) {
 }
 
 func TestWithdrawnSecretIsProblemAfterAutomaticRollback(t *testing.T) {
-	const problem = "an automatic rollback brought back an earlier version of secret DB"
+	const problem = "An automatic rollback brought back an earlier version of secret DB"
 	for name, resolve := range map[string]func(site) string{
 		"current value": func(s site) string { return s.setSecret("original") },
 		"correct file":  func(s site) string { return s.applySecret("rotated") },

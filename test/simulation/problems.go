@@ -14,6 +14,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/lists"
+	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/ui/view"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -119,27 +120,33 @@ func (d *displays) compare(paged []*pb.Condition) error {
 
 // comparePages checks that `status` has each condition that can page exactly once, and never below a less severe one.
 func (d *displays) comparePages(shown []view.Finding, paged []*pb.Condition) error {
-	describe := func(c *pb.Condition) string {
-		return c.GetType() + " " + c.GetPool() + c.GetNode() + ": " + c.GetMessage()
-	}
-	var got []string
+	missing := slices.Clone(paged)
 	for _, worst := range shown {
 		for _, f := range worst.All() {
 			if f.Condition.GetSeverity() > worst.Condition.GetSeverity() {
 				return fmt.Errorf("%s is folded into the less severe %s", f.Type, worst.Type)
 			}
-			got = append(got, describe(f.Condition))
+			i := slices.IndexFunc(missing, func(page *pb.Condition) bool { return isPageOf(page, f.Condition) })
+			if i < 0 {
+				return fmt.Errorf("`status` has %v, and the other pages are %v", f.Condition, missing)
+			}
+			missing = slices.Delete(missing, i, i+1)
 			d.shown[problem{inventory.EventType(f.Type), f.Condition.GetPool()}] = true
 		}
 	}
-
-	want := lists.Map(paged, describe)
-	slices.Sort(got)
-	slices.Sort(want)
-	if !slices.Equal(got, want) {
-		return fmt.Errorf("(-pages +status):\n%s", cmp.Diff(want, got))
+	if len(missing) > 0 {
+		return fmt.Errorf("`status` lacks %v", missing)
 	}
 	return nil
+}
+
+// isPageOf reports whether a page has the words of a condition in `status`, which says only once what a pool's clients get.
+func isPageOf(page, shown *pb.Condition) bool {
+	if page.GetType() != shown.GetType() || page.GetPool()+page.GetNode() != shown.GetPool()+shown.GetNode() {
+		return false
+	}
+	cause := strings.TrimPrefix(shown.GetMessage(), "pool "+view.ID(shown.GetPool())+": ")
+	return page.GetMessage() == shown.GetMessage() || page.GetMessage() == prose.Sentences(prose.FirstSentence(page.GetMessage()), cause)
 }
 
 func (d *displays) comparePools(ctx context.Context, shown []view.Finding) error {

@@ -113,7 +113,6 @@ func reportPanic(p *draft.Pool, down []*draft.Droplet, serving int) {
 		fix = "if the recent release is at fault, " + problem.RollbackCommand(p.View.State, p.Record()) + " rolls it back; " + fix
 	}
 	p.Notes.AddCondition("healing "+p.Name(), condition.HealingHeld, p.Name(), "", fmt.Sprintf(
-		"pool %s: %d of %d droplets fail their health check%s: the application or the check is the likely cause, so %s",
-		p.Name(), len(down), serving, p.View.Nodes.DescribeCheck(down[0].Droplet), outcome)).Fix =
-		"see `doproxy droplet list` for health check results; " + fix
+		"pool %s: %d of %d droplets fail their health check. The application or the check is the likely cause, so %s",
+		p.Name(), len(down), serving, outcome)).Fix = fix
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/ui/view"
 )
 
@@ -43,7 +44,8 @@ func (st Style) related(worst view.Finding) string {
 			fmt.Fprintf(&b, "  and %d more, which --verbose shows\n", len(worst.Related)-i)
 			break
 		}
-		if slices.ContainsFunc(fixes, func(given string) bool { return strings.Contains(given, f.Fix) }) {
+		isGiven := slices.ContainsFunc(fixes, func(given string) bool { return strings.Contains(given, f.Fix) })
+		if isGiven || st.Brief && worst.HasBetterFix(f) {
 			f.Fix = ""
 		} else {
 			fixes = append(fixes, f.Fix)
@@ -52,7 +54,7 @@ func (st Style) related(worst view.Finding) string {
 			f.Message = view.ID(f.About) + ": " + f.Message
 		}
 
-		isQuoted := strings.Contains(worst.Message, f.Message) && f.Fix+f.Names == ""
+		isQuoted := prose.Quotes(worst.Message, f.Message) && f.Fix+f.Names == ""
 		if !isQuoted {
 			b.WriteString(st.indented("  also: ", f.Message) + st.indented("    ", f.Names, f.Fix))
 		}

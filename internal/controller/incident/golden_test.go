@@ -15,10 +15,9 @@ func TestGoldenAnswers(t *testing.T) {
 		c := inventory.Condition{Type: kind}
 		started := startedEvent(&inventory.Incident{Condition: c}, "", time.Time{})
 		return conditiontest.Answers{
-			"pages after":      startDelay(kind),
-			"incident":         strings.TrimPrefix(keyOf(c), string(kind)),
-			"needs action":     started.Parameters[webhook.ParameterNeedsAction],
-			"page adds impact": summarize("key", map[string][]inventory.Condition{"key": {c}}).Message != "",
+			"pages after":  startDelay(kind),
+			"incident":     strings.TrimPrefix(keyOf(c), string(kind)),
+			"needs action": started.Parameters[webhook.ParameterNeedsAction],
 		}
 	})
 }

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/condition"
-	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/secret"
 	"github.com/doproxy/doproxy/webhook"
@@ -99,25 +98,12 @@ func ClusterName(configured string, st *inventory.State, e inventory.Event) stri
 	return cmp.Or(e.Parameters[webhook.ParameterLaunchName], configured)
 }
 
-// summarize returns one condition for those of an incident, with the effect on clients.
-func summarize(key string, active map[string][]inventory.Condition) inventory.Condition {
-	c := active[key][0]
-	if more := len(active[key]) - 1; more > 0 {
+// summarize returns one condition for those of an incident.
+func summarize(active []inventory.Condition) inventory.Condition {
+	c := active[0]
+	if more := len(active) - 1; more > 0 {
 		c.Message += fmt.Sprintf(" (and %d more)", more)
 	}
-	if !condition.Of(c.Type).Paging.AddsImpact {
-		return c
-	}
-	for _, others := range lists.ByKey(active) {
-		o := others[0]
-		isOutage := outageOf(o) == condition.PoolOutage || o.Type == inventory.EventPoolEmpty
-		if isOutage && (c.Pool == "" || c.Pool == o.Pool) {
-			effect, _, _ := strings.Cut(o.Message, ";")
-			c.Message += "; in pool " + o.Pool + ", " + effect
-			return c
-		}
-	}
-	c.Message += "; no outage is detected for clients"
 	return c
 }
 

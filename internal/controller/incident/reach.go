@@ -65,7 +65,7 @@ func (r reach) addresses() []netip.Addr {
 	return slices.Concat(r.reservedIPs(), publicAddresses(r.state, r.responding))
 }
 
-// explain adds to a store's problem what was checked of the nodes and of the site.
+// explain adds to a store's problem what was checked of the site, which comes first, and of the nodes.
 func (r reach) explain(c inventory.Condition) inventory.Condition {
 	// A store that responds with an error has its own fix, and recovering it would do harm.
 	mayBeDown := storeaccess.Fix(r.state.Err) == "" && !errors.Is(r.state.Err, inventory.ErrMoved)
@@ -76,10 +76,7 @@ func (r reach) explain(c inventory.Condition) inventory.Condition {
 		c = r.addDoubt(c)
 	}
 
-	sentences := []string{c.Message, "Responding: " + prose.List(r.responding, mostNodes)}
-	if len(r.silent) > 0 {
-		sentences = append(sentences, "Not responding: "+prose.List(r.silent, mostNodes))
-	}
+	var sentences []string
 	fixes := []string{c.Fix}
 	for _, address := range r.reservedIPs() {
 		response, wasRequested := r.site[address]
@@ -94,8 +91,12 @@ func (r reach) explain(c inventory.Condition) inventory.Condition {
 	if names := r.namesWithSilentNodes(); len(names) > 0 {
 		sentences = append(sentences, "DNS may still send some clients of "+prose.List(names, mostNodes)+" to nodes that do not respond")
 	}
+	sentences = append(sentences, c.Message, "Responding: "+prose.List(r.responding, mostNodes))
+	if len(r.silent) > 0 {
+		sentences = append(sentences, "Not responding: "+prose.List(r.silent, mostNodes))
+	}
 
-	c.Message = strings.Join(sentences, ". ")
+	c.Message = prose.Sentences(sentences...)
 	c.Fix = strings.Join(fixes, "; ")
 	return c
 }

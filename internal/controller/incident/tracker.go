@@ -118,7 +118,7 @@ func (t *tracker) update(
 	} else if isMuted := isSilenced(v, i.Condition); isMuted != i.IsSilenced && (isMuted || c != nil) {
 		next := *i
 		if next.IsSilenced = isMuted; !isMuted {
-			current := newIncident(v.State, key, summarize(key, active), i.Condition.Since).Condition
+			current := newIncident(v.State, key, summarize(active[key]), i.Condition.Since).Condition
 			next.Condition.Message, next.Condition.Fix = current.Message, current.Fix
 			g = t.record(startedEvent(&next, ulid.Make().String(), v.Now.Add(v.WallAhead)))
 		}
@@ -140,7 +140,7 @@ func (t *tracker) hasChangedForm(v control.View, i *inventory.Incident, active [
 // announceForm records an outage's other form, for the webhooks whose filter selects only that.
 func (t *tracker) announceForm(v control.View, i *inventory.Incident, active map[string][]inventory.Condition) control.Group {
 	key := i.Condition.Key
-	current := newIncident(v.State, key, summarize(key, active), i.Condition.Since)
+	current := newIncident(v.State, key, summarize(active[key]), i.Condition.Since)
 	current.Condition.Parameters = i.Condition.Parameters // pagers match the resolution by them
 	e := startedEvent(current, ulid.Make().String(), v.Now.Add(v.WallAhead))
 	e.Parameters[webhook.ParameterBeganAs] = string(i.Condition.Type)
@@ -178,7 +178,7 @@ func (t *tracker) openIfDue(v control.View, key string, active map[string][]inve
 	if s.duration() < startDelay(c.Type) || isSilenced(v, c) {
 		return nil
 	}
-	i := newIncident(v.State, key, summarize(key, active), s.start().Add(v.WallAhead))
+	i := newIncident(v.State, key, summarize(active[key]), s.start().Add(v.WallAhead))
 	e := startedEvent(i, ulid.Make().String(), v.Now.Add(v.WallAhead))
 	if !slices.ContainsFunc(v.State.Settings.Webhooks(), func(w inventory.Webhook) bool {
 		return webhook.Wants(&w, &e) && v.State.Webhooks.Get(w.Name) != nil // delivery has started

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/api"
@@ -11,6 +12,7 @@ import (
 	"github.com/doproxy/doproxy/internal/container"
 	"github.com/doproxy/doproxy/internal/container/unit"
 	"github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/model/problem"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
@@ -88,9 +90,10 @@ func (c *controller) plan(v control.View) (out control.Plan) {
 			out.Next = v.Now.Add(pollInterval)
 		}
 		if r := p.CurrentRelease(); r.State.NeedsOperator() {
+			fix := strings.TrimSuffix(api.ReleaseFix(p.Name, string(r.State))+", "+problem.RollbackAlternative(st, p), ", ")
 			out.Report.Conditions = append(out.Report.Conditions, inventory.Condition{
 				Key: string(condition.ForReleaseState(r.State)) + " " + p.Name, Type: condition.ForReleaseState(r.State), Pool: p.Name, Recorded: true,
-				Message: "pool " + p.Name + ": " + r.Message, Fix: api.ReleaseFix(p.Name, string(r.State)),
+				Message: "pool " + p.Name + ": " + r.Message, Fix: fix,
 			})
 		}
 	}

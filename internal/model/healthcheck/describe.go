@@ -19,10 +19,16 @@ var failures = map[string]string{
 	"HANA":    "too many failed requests",
 }
 
+// OfWorker follows the HTTP status of a worker's check. It comes from the droplet's status unit, because a worker serves no HTTP.
+const OfWorker = ", worker"
+
 // Describe returns why a health check failed, such as "connection refused on port 8080". The result is as nodes report it: "L4CON" or
 // "L7STS/400, Host: localhost". A port of 0 is omitted. Describe returns "" for a check that passed or has not run, and an unknown code
 // unchanged.
 func Describe(result string, port uint16) string {
+	if strings.HasSuffix(result, OfWorker) {
+		return "the container is not running"
+	}
 	result, host, hasHost := strings.Cut(result, ", Host: ")
 	code, status, _ := strings.Cut(result, "/")
 	text, isKnown := failures[code]

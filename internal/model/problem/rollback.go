@@ -13,3 +13,15 @@ func RollbackCommand(st *inventory.State, p *inventory.Pool) string {
 	}
 	return "`doproxy rollback " + pool + "`" + release.UndoCaveat(st, release.CurrentRollout(st, p))
 }
+
+// RollbackAlternative returns a further fix for a release whose command needs an operator, or "" if a rollback would not help.
+func RollbackAlternative(st *inventory.State, p *inventory.Pool) string {
+	r := release.CurrentRollout(st, p)
+	if release.Fallback(st, p) == nil || release.IsRollback(st, r) {
+		return ""
+	}
+	if target := release.LastGood(st, r); target == nil || release.LeavesSource(p, target) {
+		return ""
+	}
+	return "or roll back with " + RollbackCommand(st, p)
+}

@@ -98,6 +98,21 @@ func SiteDownMessage(r *inventory.Rollout) string {
 	return fmt.Sprintf("generation %d of pool %s is in service, and fails most of its requests: %s", r.Generation, r.Pool, r.Guard.Message)
 }
 
+// ReturnTarget returns the generation that ReturnAdvice recommends after a rollback, or nil. A linked pool follows its source instead.
+func ReturnTarget(st *inventory.State, r *inventory.Rollout) *inventory.Generation {
+	previous := st.Generation(r.Pool, r.Generation-1)
+	if !IsRollback(st, r) || previous == nil {
+		return nil
+	}
+	if previous.Failure != "" || previous.Template.Source() != "" {
+		return nil
+	}
+	if hasFailedRequests(previous) {
+		return lastAlternativeToSuggest(st, r)
+	}
+	return previous
+}
+
 // ReturnAdvice says how to return to a release that worked, after a rollout that has completed.
 func ReturnAdvice(st *inventory.State, r *inventory.Rollout) string {
 	command := "doproxy rollback " + r.Pool

@@ -147,9 +147,19 @@ func WithDroplets(findings []Finding, droplets []*pb.Droplet, pools ...*pb.Pool)
 	explainsFailure := func(f Finding) bool { return f.Has(condition.Application) }
 	explainsStart := func(f Finding) bool { return f.Has(condition.Application, condition.Creation, condition.Deployment) }
 	explainsRemoval := func(f Finding) bool { return explainsStart(f) || f.Type == string(condition.RolloutReverted) }
+	serving = slices.DeleteFunc(serving, func(d *pb.Droplet) bool { return isCheckQuoted(findings, d) })
 	findings = withDetails(findings, DropletFindings(serving, pools), explainsFailure)
 	findings = withDetails(findings, DropletFindings(leaving, pools), explainsRemoval)
 	return withDetails(findings, DropletFindings(others, pools), explainsStart)
+}
+
+// isCheckQuoted reports whether a problem of a droplet's pool has the result with which it fails its health check on all nodes.
+func isCheckQuoted(findings []Finding, d *pb.Droplet) bool {
+	result, failsEverywhere := strings.CutPrefix(failingCheck(d), "health check fails: ")
+	if !failsEverywhere || d.GetReason() != "" {
+		return false
+	}
+	return slices.ContainsFunc(findings, func(f Finding) bool { return f.About == d.GetPool() && strings.Contains(f.Message, result) })
 }
 
 // withDetails relates each detail to the first finding about its pool that explains it, or is such a detail too.

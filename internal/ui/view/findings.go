@@ -49,6 +49,11 @@ func (f Finding) Has(families ...condition.Family) bool {
 	return slices.ContainsFunc(f.All(), func(o Finding) bool { return slices.Contains(families, condition.Of(o.Type).Family) })
 }
 
+// HasBetterFix reports whether a problem's own fix also covers a related finding, because that is another sign of the same failure.
+func (f Finding) HasBetterFix(related Finding) bool {
+	return f.Fix != "" && related.About == f.About && condition.Of(related.Type).Family == condition.Application
+}
+
 // Involves reports whether the finding or a related one is about a resource.
 func (f Finding) Involves(name string) bool {
 	return slices.ContainsFunc(f.All(), func(o Finding) bool { return o.About == name })

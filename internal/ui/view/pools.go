@@ -57,12 +57,12 @@ func healthyOf(p *pb.Pool) string {
 // PoolNotes say in a line each what goes on in a pool: its variants, its autoscaler, its rollout, and its limit of connections. shown are
 // the conditions beside it.
 func PoolNotes(now time.Time, p *pb.Pool, shown []*pb.Condition) string {
-	return poolNotes(now, p, shown, DatedAutoscalerLine(now, p)) + lines(keptLine(now, p))
+	return poolNotes(now, p, shown, DatedAutoscalerLine(now, p), rolloutNote(p)) + lines(keptLine(now, p))
 }
 
 // PoolActivity has the notes of PoolNotes that change over time.
 func PoolActivity(now time.Time, p *pb.Pool) string {
-	return lines(DatedAutoscalerLine(now, p), rolloutLine(p), keptLine(now, p))
+	return lines(DatedAutoscalerLine(now, p), rolloutNote(p), keptLine(now, p))
 }
 
 // keptLine describes the droplets that a rollback could restore. It is empty without any.
@@ -70,12 +70,16 @@ func keptLine(now time.Time, p *pb.Pool) string {
 	if p.GetKept() == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s: keeps %s of the previous release for %s, for `doproxy rollback %[1]s`", ID(p.GetName()),
-		Count(p.GetKept(), "droplet"), Short(max(0, at(p.GetKeptExpireTime()).Sub(now))))
+	purpose := "`doproxy rollback " + ID(p.GetName()) + "`"
+	if source := p.GetTemplate().GetContainer().GetFrom(); source != "" {
+		purpose = "a rollback (`doproxy rollback " + ID(source) + "` undoes a deploy)"
+	}
+	return fmt.Sprintf("%s: keeps %s of the previous release for %s, for %s", ID(p.GetName()),
+		Count(p.GetKept(), "droplet"), Short(max(0, at(p.GetKeptExpireTime()).Sub(now))), purpose)
 }
 
-func poolNotes(now time.Time, p *pb.Pool, shown []*pb.Condition, autoscaler string) string {
-	return lines(imageLine(p), variantsLine(now, p, shown), autoscaler, rolloutLine(p), connectionsLine(p))
+func poolNotes(now time.Time, p *pb.Pool, shown []*pb.Condition, autoscaler, rollout string) string {
+	return lines(imageLine(p), variantsLine(now, p, shown), autoscaler, rollout, connectionsLine(p))
 }
 
 // connectionsLine says what a limit of connections comes to; empty without one.
@@ -117,7 +121,7 @@ func PoolLine(now time.Time, p *pb.Pool) string {
 	text := fmt.Sprintf("%s: wanted %d, serving %d%s, starting %d, leaving %d, min %d, max %d, region %s, size %s, image %s, cost %s\n",
 		ID(p.GetName()), p.GetDesired(), p.GetServing(), healthy, p.GetStarting(), p.GetLeaving(), p.GetMin(), p.GetMax(),
 		fieldOf(t, made.GetRegion), fieldOf(t, made.GetSize), fieldOf(t, made.GetImage), Hourly(p.GetCostHourlyMicros())) +
-		poolNotes(now, p, nil, AutoscalerLine(p))
+		poolNotes(now, p, nil, AutoscalerLine(p), rolloutLine(p))
 	if reason := backoffReason(now, p); reason != "" && p.GetCreateBackoff().GetStopTime() == nil {
 		text += ID(p.GetName()) + ": creates are held back: " + reason + "\n"
 		p = proto.CloneOf(p)

@@ -41,6 +41,15 @@ func rolloutLine(p *pb.Pool) string {
 	return ID(p.GetName()) + ": " + strings.Join(parts, "; ")
 }
 
+// rolloutNote is rolloutLine for people. A paused rollout has only that state, and not the phase in which it would continue.
+func rolloutNote(p *pb.Pool) string {
+	r := p.GetActiveRollout()
+	if r.GetPause() == nil {
+		return rolloutLine(p)
+	}
+	return strings.Replace(rolloutLine(p), " "+r.GetPhase()+",", ",", 1)
+}
+
 // IsUntried reports whether a rollout is complete only because its pool has no droplet to try the template on.
 func IsUntried(r *pb.Rollout) bool {
 	isDeferred := r.GetDesired() == 0 && r.GetReleaseCommandState() == "pending"

@@ -14,6 +14,7 @@ import (
 	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	problems "github.com/doproxy/doproxy/internal/model/problem"
+	messages "github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/ui/view"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -57,13 +58,8 @@ func (p *Page) cards(ctx context.Context, conn grpc.ClientConnInterface, c clust
 }
 
 func newCard(f view.Finding) *card {
-	all := f.All()
-	for i := range all {
-		all[i].Message = strings.TrimPrefix(all[i].Message, "pool "+view.ID(all[i].About)+": ") // the link names it
-	}
-	k := &card{Finding: all[0]}
-	k.Related = all[1:]
-	return k
+	f.Related = slices.Clip(f.Related) // the card adds its own
+	return &card{Finding: f}
 }
 
 // attributeCoverage makes the note about missing statistics a symptom of a missing node's failure, if that is among the findings.
@@ -99,7 +95,7 @@ func (c cluster) foldWork(cards []*card) (others []*pb.Operation) {
 // addBlocked adds an operation that waits for the card's problem, and its error if that says more.
 func (k *card) addBlocked(o *pb.Operation) {
 	k.Blocks = append(k.Blocks, o)
-	if !slices.ContainsFunc(k.All(), func(f view.Finding) bool { return strings.Contains(f.Message, o.GetError()) }) {
+	if !slices.ContainsFunc(k.All(), func(f view.Finding) bool { return messages.Quotes(f.Message, o.GetError()) }) {
 		k.Related = append(k.Related, view.Finding{About: o.GetTarget(), Message: o.GetError()})
 	}
 }
@@ -171,7 +167,8 @@ func (c cluster) advise(k *card, suspect *pb.Rollout) {
 		k.Links = appendNew(k.Links, links...)
 		isReplaced := guideOf(f).ReplacesFix && len(buttons)+len(links) > 0 && !c.cannotStart(f)
 		isGiven := slices.ContainsFunc(k.Fixes, func(given string) bool { return strings.Contains(given, f.Fix) })
-		if f.Fix != "" && !isReplaced && !isGiven {
+		isSecondBest := len(k.Buttons)+len(k.Fixes) > 0 && f.ID != k.ID && k.HasBetterFix(f)
+		if f.Fix != "" && !isReplaced && !isGiven && !isSecondBest {
 			k.Fixes = append(k.Fixes, f.Fix)
 		}
 	}

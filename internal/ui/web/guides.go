@@ -1,6 +1,7 @@
 package web
 
 import (
+	"strconv"
 	"strings"
 
 	"github.com/doproxy/doproxy/internal/model/condition"
@@ -72,6 +73,7 @@ func (c cluster) remediesOf(f view.Finding, suspect *pb.Rollout) (all []offer) {
 	for _, id := range guideOf(f).Actions {
 		if id == condition.Undo {
 			all = append(all, c.lastGoodRollback(f.About, suspect)...)
+			all = append(all, c.lastGoodRollback(f.About, advisedRollback(f.Condition))...)
 		} else if isDue[id] {
 			all = append(all, c.offers(f.About, string(id))...)
 		}
@@ -80,4 +82,13 @@ func (c cluster) remediesOf(f view.Finding, suspect *pb.Rollout) (all []offer) {
 		all = append(all, c.offers(f.About, "confirm")...)
 	}
 	return all
+}
+
+// advisedRollback returns the rollback that a condition's parameters name. Without them it has no target.
+func advisedRollback(c *pb.Condition) *pb.Rollout {
+	number := func(parameter string) int64 {
+		n, _ := strconv.ParseInt(c.GetParameters()[parameter], 10, 64)
+		return n
+	}
+	return &pb.Rollout{Generation: number(condition.ParameterGeneration), UndoGeneration: number(condition.ParameterRollbackTo)}
 }

@@ -11,12 +11,13 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/hexid"
+	messages "github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/ui/view"
 )
 
 // words are what the templates call. Nothing here returns template.HTML: all that comes from the cluster is escaped.
 var words = template.FuncMap{
-	"id": view.ID, "money": view.Money, "monthly": view.PoolMonthly, "prose": prose, "sentence": sentence,
+	"id": view.ID, "money": view.Money, "monthly": view.PoolMonthly, "prose": prose, "sentence": messages.Capitalize,
 	"count":  view.Count[int32],
 	"number": func(n int32) string { return view.Number(int64(n)) },
 	"heldUp": view.HeldUp,
@@ -95,15 +96,6 @@ func cellClass(head view.Head, c view.Cell) string {
 
 // isServerErrors reports whether a statistic of view.TrafficColumns shows failed requests.
 func isServerErrors(head, text string) bool { return head == "5xx" && strings.Contains(text, "%") }
-
-// sentence begins with a capital, unless the text begins with a name.
-func sentence(text string) string {
-	first, _, _ := strings.Cut(text, " ")
-	if text == "" || strings.ContainsAny(first, "-.`0123456789") {
-		return text
-	}
-	return strings.ToUpper(text[:1]) + text[1:]
-}
 
 var templates = sync.OnceValue(func() map[string]*template.Template {
 	all := map[string]*template.Template{}

@@ -12,7 +12,9 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/lists"
+	messages "github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/ui/view"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -205,11 +207,25 @@ func judge(c cluster) verdict {
 	}
 	if len(failing) > 0 {
 		v.Long = "Clients of " + view.Few(failing) + " get errors. " + v.Long
+	} else if effect := clusterImpact(c.Findings); effect != "" {
+		v.Long = messages.Capitalize(effect) + ". " + v.Long
 	}
 	if view.IsStale(c.Status) {
 		v.Long = "Pools and droplets show their last known state."
 	}
 	return v
+}
+
+// clusterImpact returns what the worst problem says of all clients, or "".
+func clusterImpact(findings []view.Finding) string {
+	if len(findings) == 0 {
+		return ""
+	}
+	worst := findings[0]
+	if worst.Tone == view.Quiet || isPool(worst.About) || !condition.Of(worst.Type).Paging.AddsImpact {
+		return ""
+	}
+	return messages.FirstSentence(worst.Condition.GetMessage())
 }
 
 // poolsView lists every pool.

@@ -41,7 +41,7 @@ func unresponsiveNodes(st *inventory.State) (out []inventory.Condition) {
 	for _, name := range slices.Sorted(st.Members.Keys()) {
 		if st.Nodes.Get(name) == nil && !isRetiring(st, name) {
 			out = append(out, inventory.Condition{Key: string(condition.NodeSilent) + " " + name, Type: condition.NodeSilent, Node: name,
-				Since: st.Members.Get(name).Silent, Message: "this load balancer is unresponsive; its HAProxy may still be serving",
+				Since: st.Members.Get(name).Silent, Message: "this load balancer is unresponsive",
 				Fix: "check its agent with `systemctl status doproxy`; if the node is permanently lost: " + lostNodeFix(st.Members.Get(name))})
 		}
 	}

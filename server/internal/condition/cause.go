@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/api"
@@ -13,50 +12,105 @@ import (
 	"github.com/doproxy/doproxy/internal/model/problem"
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/inventory"
 )
 
 // recentDeploy is for how long after its rollout a deploy is a suspect.
 const recentDeploy = time.Hour
 
-// addCauses adds what is known of the cause to the problems that a pool's clients have.
+// addCauses adds what is known of the cause to the problems that a pool's clients have, and gives each its best fix.
 func addCauses(st *inventory.State, problems []inventory.Condition, now time.Time) {
 	for i := range problems {
 		c := &problems[i]
-		p := st.Pools.Get(c.Pool)
-		if p == nil || !condition.Of(c.Type).Has(condition.ClientImpact) {
-			continue
-		}
-		// Droplets that do not start prolong an outage, but do not make the serving ones fail.
-		isBlameless := c.Type != inventory.EventPoolDown && hasIdleRelease(st, p)
-		if cause, ok := condition.CauseOf(*c, problems); ok && (!isBlameless || !isFailedTrial(st, p, cause)) {
-			c.Message += "; " + cause.Message
-			c.Fix = cmp.Or(cause.Fix, c.Fix)
-		}
-		c.Message += describeFailedCheck(st, p)
-		if !isBlameless {
-			addRecentDeploy(st, p, c, now)
+		if p := st.Pools.Get(c.Pool); p != nil && condition.Of(c.Type).Has(condition.ClientImpact) {
+			addCause(st, p, c, problems, now)
 		}
 	}
 }
 
-func addRecentDeploy(st *inventory.State, p *inventory.Pool, c *inventory.Condition, now time.Time) {
+func addCause(st *inventory.State, p *inventory.Pool, c *inventory.Condition, problems []inventory.Condition, now time.Time) {
+	// Droplets that do not start prolong an outage, but do not make the serving ones fail.
+	isBlameless := c.Type != inventory.EventPoolDown && hasIdleRelease(st, p)
+	cause, _ := condition.CauseOf(*c, problems)
+	if isBlameless && isFailedTrial(st, p, cause) {
+		cause = inventory.Condition{}
+	}
+
+	check := describeFailedCheck(st, p)
+	isCrashing := cause.Type == condition.DropletCrashLoop
+	if isCrashing { // that is why the check fails
+		check = ""
+	}
+	c.Message = prose.Sentences(c.Message, check, problem.WithoutPool(cause.Message, p.Name))
+	c.Fix = cmp.Or(cause.Fix, c.Fix)
+	if isBlameless {
+		return
+	}
+
+	c.Message = prose.Sentences(c.Message, describeRecentDeploy(st, p, now))
+	// Those fixes only say where to look, while any other cause knows its remedy.
+	if lacksRemedy := cause.Fix == "" || isCrashing; lacksRemedy && c.Fix != "" {
+		adviseOnRelease(st, p, c, now)
+	}
+}
+
+// recentGeneration returns a pool's latest generation if that may be at fault, or nil.
+func recentGeneration(st *inventory.State, p *inventory.Pool, now time.Time) *inventory.Generation {
 	g := st.Generation(p.Name, release.CurrentRollout(st, p).Generation)
-	switch {
-	case g == nil || g.Number == 1 || now.Sub(cmp.Or(g.Completed, g.Created)) > recentDeploy:
-	case g.Restored > 0:
-		c.Message += fmt.Sprintf("; the pool was rolled back to generation %d at %s", g.Restored, prose.Time(g.Created))
-	default:
-		what := describeGeneration(g) + " was deployed"
-		if changed := describeSecretChange(st, g); changed != "" {
-			what = fmt.Sprintf("generation %d changed only %s", g.Number, changed)
-		}
-		c.Message += "; " + what + " at " + prose.Time(g.Created)
-		canRollBack := g.Trigger == inventory.TriggerTemplate && release.LastGood(st, release.CurrentRollout(st, p)) != nil
-		if c.Fix != "" && canRollBack {
-			c.Fix += "; roll back with " + problem.RollbackCommand(st, p)
+	if g == nil || g.Number == 1 || now.Sub(cmp.Or(g.Completed, g.Created)) > recentDeploy {
+		return nil
+	}
+	return g
+}
+
+func describeRecentDeploy(st *inventory.State, p *inventory.Pool, now time.Time) string {
+	g := recentGeneration(st, p, now)
+	if g == nil {
+		return ""
+	}
+	if g.Restored > 0 {
+		return fmt.Sprintf("the pool was rolled back to generation %d at %s", g.Restored, prose.Time(g.Created))
+	}
+	if changed := describeSecretChange(st, g); changed != "" {
+		return fmt.Sprintf("generation %d changed only %s at %s", g.Number, changed, prose.Time(g.Created))
+	}
+	return describeGeneration(g) + " was deployed at " + prose.Time(g.Created)
+}
+
+// adviseOnRelease replaces a problem's fix with the command that undoes a recent deploy, or a rollback that fails.
+func adviseOnRelease(st *inventory.State, p *inventory.Pool, c *inventory.Condition, now time.Time) {
+	g, r := recentGeneration(st, p, now), release.CurrentRollout(st, p)
+	// In a shared outage the previous release fails too. Where nodes differ, the network is at fault.
+	if g == nil || release.IsInOutage(r) || isUnreachable(st, p) {
+		return
+	}
+	if g.Trigger == inventory.TriggerTemplate && release.LastGood(st, r) != nil {
+		c.Fix = "roll back with " + problem.RollbackCommand(st, p)
+		return
+	}
+
+	target := release.ReturnTarget(st, r)
+	if c.Type == inventory.EventPoolErrors && target != nil && failsRequests(st, r, now) {
+		c.Fix = release.ReturnAdvice(st, r)
+		c.Parameters = map[string]string{
+			condition.ParameterGeneration: fmt.Sprint(g.Number), condition.ParameterRollbackTo: fmt.Sprint(target.Number),
 		}
 	}
+}
+
+// isUnreachable reports whether most nodes find all of a pool's servers down, and another node does not.
+func isUnreachable(st *inventory.State, p *inventory.Pool) bool {
+	return !hasHealthyServer(st, p) && len(reachOf(st, p.Name).missing) > 0
+}
+
+// failsRequests reports whether a rollout has ended with failing requests, or only its new droplets fail them.
+func failsRequests(st *inventory.State, r *inventory.Rollout, now time.Time) bool {
+	if !release.IsInProgress(r) {
+		return release.IsSuspect(r, now)
+	}
+	failing := slices.DeleteFunc(slices.Clone(st.PoolDroplets(r.Pool)), func(d *inventory.Droplet) bool { return !serving.IsFailing(st, d) })
+	return len(failing) > 0 && !slices.ContainsFunc(failing, func(d *inventory.Droplet) bool { return !release.IsNew(st, r, d) })
 }
 
 // hasIdleRelease reports whether a pool is deploying a release that has neither served nor started its release command.
@@ -101,32 +155,23 @@ func explainMissingDroplets(st *inventory.State, p *inventory.Pool, c *inventory
 	switch {
 	case hasCause && c.Type == inventory.EventPoolDown: // addCauses has quoted it
 	case failsToStart(st, p):
-		c.Message += "; " + BootFailure(st, p).GetMessage()
+		c.Message = prose.Sentences(c.Message, BootFailure(st, p).GetMessage())
 	case blocksCreates:
-		c.Message += "; " + cause.Message
+		c.Message = prose.Sentences(c.Message, problem.WithoutPool(cause.Message, p.Name))
 	}
-	if serving, _ := CountServing(st, p.Name); serving == 0 && (blocksCreates || !hasCause) {
-		fix := cmp.Or(cause.Fix, createFix(st, p))
-		c.Fix = joinFixes(fix, c.Fix)
+	if count, _ := CountServing(st, p.Name); count == 0 && (blocksCreates || !hasCause) {
+		c.Fix = cmp.Or(cause.Fix, createFix(st, p), c.Fix)
 	}
 }
 
-// joinFixes puts a fix before another one, unless that includes it. Either may be empty.
-func joinFixes(first, second string) string {
-	if strings.Contains(second, first) {
-		return second
-	}
-	return strings.TrimSuffix(first+"; "+second, "; ")
-}
-
-// describeFailedCheck returns a clause about the first serving droplet that fails its health check, or "".
+// describeFailedCheck returns a sentence about the first serving droplet that fails its health check, or "".
 func describeFailedCheck(st *inventory.State, p *inventory.Pool) string {
 	nodes := st.SortedNodes()
 	for _, d := range st.PoolServers(p.Name) {
 		for _, n := range nodes {
 			s := n.Health(d)
 			if why := healthcheck.Describe(s.Check, 0); why != "" && s.Health == inventory.Down && d.Phase == inventory.Serving {
-				return "; " + api.Hostname(d) + " fails its health check: " + why
+				return serverNoun(p) + " " + api.Hostname(d) + " fails its health check: " + why
 			}
 		}
 	}

@@ -18,27 +18,32 @@ import (
 // Diagnose returns the cluster's health and its one list of problems. It groups and judges only what the caller may see, so that no
 // cause, rank or verdict reveals another pool. local are the conditions that only this node knows.
 func Diagnose(st *inventory.State, local []inventory.Condition, caller auth.Identity, now time.Time) *pb.Health {
-	h := &pb.Health{Problems: api.ConditionsToProto(Problems(st, local, now))}
+	all := Problems(st, local, now)
+	h := &pb.Health{Problems: api.ConditionsToProto(all)}
 	if len(caller.Pools) > 0 {
 		h, _ = caller.Limit(st, h).(*pb.Health)
 	}
-	return diagnose(st, h, caller)
+	return diagnose(st, h, caller, newImpact(st, all, caller.Covers, now))
 }
 
 // DiagnoseNodes is Diagnose for NodeDiagnosis. A caller who is limited to some pools also gets what the nodes' own fields say.
 func DiagnoseNodes(st *inventory.State, local []inventory.Condition, caller auth.Identity, now time.Time) *pb.Health {
-	h := &pb.Health{Problems: api.ConditionsToProto(Problems(st, local, now))}
+	all := Problems(st, local, now)
+	h := &pb.Health{Problems: api.ConditionsToProto(all)}
 	if len(caller.Pools) > 0 {
 		h = caller.LimitForNodes(st, h)
 	}
-	return diagnose(st, h, caller)
+	return diagnose(st, h, caller, newImpact(st, all, caller.Covers, now))
 }
 
 // diagnose completes h, which has the conditions that the caller may see.
-func diagnose(st *inventory.State, h *pb.Health, caller auth.Identity) *pb.Health {
+func diagnose(st *inventory.State, h *pb.Health, caller auth.Identity, effects *impact) *pb.Health {
 	causes := releaseCauses(st, h.GetProblems())
 	h.Diagnosis = problem.Fold(h.GetProblems(), causes)
 	for _, p := range h.Diagnosis.Problems {
+		if c := p.Condition; c.GetSeverity() > pb.Severity_SEVERITY_INFO && !effects.hasOwnProblem(c) {
+			c.Message = effects.lead(c)
+		}
 		p.Log = visibleLog(st, p, caller)
 		for i, c := range p.Related {
 			if isFixedByCause(st, c, causes) { // the flat list repeats the fix, and the problem has it once

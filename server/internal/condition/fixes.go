@@ -11,12 +11,14 @@ import (
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// ForIncidents returns Problems, in which each symptom of a release has that release's fix, because a page is read alone.
+// ForIncidents returns Problems as pages, which are read alone. Each says what clients get, and a symptom of a release has its fix.
 func ForIncidents(st *inventory.State, local []inventory.Condition, now time.Time) []inventory.Condition {
 	all := Problems(st, local, now)
 	shown := api.ConditionsToProto(all)
 	causes := releaseCauses(st, shown)
+	effects := newImpact(st, all, func(string) bool { return true }, now)
 	for i, c := range shown {
+		all[i].Message = effects.lead(c)
 		if isFixedByCause(st, c, causes) {
 			all[i].Fix = causes[c].GetFix()
 		}

@@ -3,6 +3,7 @@ package condition
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/condition"
@@ -19,6 +20,7 @@ func TestGoldenAnswers(t *testing.T) {
 		return conditiontest.Answers{
 			"place in progress":  places[slices.IndexFunc(sorted, func(other inventory.Condition) bool { return other.Key == c.Key })],
 			"delays nothing":     len(Delaying(st, "")) == 0,
+			"page adds impact":   newImpact(st, nil, admin.Covers, time.Time{}).lead(api.ConditionToProto(c)) != "",
 			"blocks all creates": len(CloudBlockers(st)) > 0,
 		}
 	})

@@ -53,11 +53,7 @@ func entryNodes(st *inventory.State) (names []string) {
 			names = append(names, a.Node)
 		}
 	}
-	for name := range st.DNS.Values() {
-		for _, record := range name.Records {
-			names = append(names, record.Node)
-		}
-	}
+	names = append(names, namedNodes(st)...)
 
 	if len(names) == 0 {
 		for name, standing := range eligibility.At(st) {
@@ -79,16 +75,16 @@ func (r poolReach) servesAllClients() bool {
 // describeOutage describes a pool that most nodes find down, and whose clients fail.
 func (r poolReach) describeOutage(noun string) string {
 	if len(r.reaching) == 0 {
-		return "no " + noun + " is healthy: clients get errors"
+		return "clients get errors. No " + noun + " is healthy"
 	}
-	return fmt.Sprintf("no %s is healthy on %s: clients get errors, except through %s",
-		noun, prose.List(r.missing, mostNodes), prose.List(r.reaching, mostNodes))
+	return fmt.Sprintf("clients get errors, except through %s. No %s is healthy on %s",
+		prose.List(r.reaching, mostNodes), noun, prose.List(r.missing, mostNodes))
 }
 
 // describeDetour describes a pool that most nodes find down, and whose clients are served.
 func (r poolReach) describeDetour(noun string) string {
-	return fmt.Sprintf("no %s is healthy on %s, but clients are served through %s",
-		noun, prose.List(r.missing, mostNodes), prose.List(r.entries, mostNodes))
+	return fmt.Sprintf("clients are served through %s. No %s is healthy on %s",
+		prose.List(r.entries, mostNodes), noun, prose.List(r.missing, mostNodes))
 }
 
 // fix points at the network, because the servers work for some node. It is empty if the nodes do not differ.

@@ -11,12 +11,8 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-const (
-	// firstBootTime is how long an idle pool may wait for its first droplet before it is down.
-	firstBootTime = 10 * time.Minute
-	// firstCheckTime is the same for a new pool of existing servers.
-	firstCheckTime = 2 * time.Minute
-)
+// firstCheckTime is serving.FirstBootTime for a new pool of existing servers.
+const firstCheckTime = 2 * time.Minute
 
 // OfTraffic returns the worst problem that a pool's clients have, or nil.
 func OfTraffic(st *inventory.State, p *inventory.Pool, now time.Time) *inventory.Condition {
@@ -29,22 +25,18 @@ func OfTraffic(st *inventory.State, p *inventory.Pool, now time.Time) *inventory
 	serving, unhealthy := CountServing(st, p.Name)
 	rate := verdict.ReportOf(st, p.Name)
 	isFailing := rate.IsBad(verdict.Health)
-	noun := "droplet"
-	if p.Members != nil {
-		noun = "member"
-	}
-	inspect := "see `doproxy droplet list " + p.Name + "`"
+	noun, inspect := serverNoun(p), inspectFix(p, serving)
 	var reach poolReach
 	if serving == unhealthy {
 		reach = reachOf(st, p.Name)
 	}
 	switch {
 	case p.Backend.Maintenance != nil && p.Backend.Maintenance.Enabled:
-		return found(inventory.EventPoolMaintenance, "in maintenance: clients get the maintenance page",
+		return found(inventory.EventPoolMaintenance, "clients get the maintenance page",
 			"set backend.maintenance.enabled to false")
 	case serving == 0 && p.Desired == 0 && p.Members == nil:
 		if isFailing && !p.StartsOnDemand() {
-			return found(inventory.EventPoolEmpty, "scaled to zero, but clients still send requests", "`doproxy scale "+p.Name+"=1`")
+			return found(inventory.EventPoolEmpty, "clients get errors. The pool is scaled to zero", "`doproxy scale "+p.Name+"=1`")
 		}
 	case serving == 0 && (!isFailing || p.StartsOnDemand()) && isStarting(st, p, now):
 		return found(inventory.EventPoolEmpty, "no "+noun+" is serving yet", "")
@@ -53,27 +45,57 @@ func OfTraffic(st *inventory.State, p *inventory.Pool, now time.Time) *inventory
 	case p.Worker && unhealthy > 0:
 		return found(inventory.EventPoolDegraded, fmt.Sprintf("%d of %d workers are not running", unhealthy, serving), "")
 	case serving == unhealthy && isBypassed(st, p):
-		return found(inventory.EventPoolDegraded, "no "+noun+" is healthy, but other pools serve all clients", inspect)
+		return found(inventory.EventPoolDegraded, "other pools serve all clients. No "+noun+" is healthy", inspect)
 	case serving == unhealthy && !reach.servesAllClients():
 		return found(inventory.EventPoolDown, reach.describeOutage(noun), cmp.Or(reach.fix(noun), inspect))
 	case isFailing:
-		how, logs := "with 5xx from the application, or are cut off", "doproxy logs --pool "+p.Name+" --status 5xx"
-		if p.Backend.TCPPort != 0 {
-			how, logs = "to connect", "doproxy logs --pool "+p.Name
-		} else if rate.ProxyErrors > rate.AppErrors {
-			// A request whose client gave up is logged without a 5xx.
-			how, logs = "with 5xx from the load balancers, or hang until their clients give up", "doproxy logs --pool "+p.Name
-		}
+		how, logs := describeFailures(p, rate)
 		return found(inventory.EventPoolErrors, fmt.Sprintf("%.0f%% of requests fail %s", 100*rate.Ratio(), how), "see `"+logs+"`")
 	case serving == unhealthy:
 		return found(inventory.EventPoolDegraded, reach.describeDetour(noun), reach.fix(noun))
 	case unhealthy > 0:
-		return found(inventory.EventPoolDegraded, fmt.Sprintf("%d of %d %ss are unhealthy and receive no requests", unhealthy, serving, noun), "")
+		return found(inventory.EventPoolDegraded,
+			fmt.Sprintf("the healthy %ss get all requests. %d of %d are unhealthy", noun, unhealthy, serving), "")
 	case isRecoveryUnknown(st, p, rate):
-		return found(inventory.EventPoolRecoveryUnknown, "its last requests failed, and there has been no traffic to show a recovery",
+		return found(inventory.EventPoolRecoveryUnknown, "the last requests failed. There has been no traffic to show a recovery",
 			"send a request to the pool, or see `doproxy logs --pool "+p.Name+" --status 5xx`")
 	}
 	return nil
+}
+
+func serverNoun(p *inventory.Pool) string {
+	if p.Members != nil {
+		return "member"
+	}
+	return "droplet"
+}
+
+// inspectFix says where to look when none of a pool's serving droplets is healthy.
+func inspectFix(p *inventory.Pool, serving int32) string {
+	switch {
+	case serving == 0:
+		return "see `doproxy events " + p.Name + "`"
+	case p.Template.Container != nil:
+		return "see `doproxy logs --app --pool " + p.Name + "`"
+	}
+	return "check the application on the " + serverNoun(p) + "s"
+}
+
+// describeFailures says how most of a pool's failed requests have failed, and returns the command that lists them.
+func describeFailures(p *inventory.Pool, r verdict.Report) (how, logs string) {
+	logs = "doproxy logs --pool " + p.Name
+	isOfProxy := r.ProxyErrors > r.AppErrors
+	switch {
+	case p.Backend.TCPPort != 0:
+		return "to connect", logs
+	case isOfProxy && 2*r.Abandoned > r.ProxyErrors:
+		return "because they hang until their clients give up", logs
+	case isOfProxy:
+		return "with 5xx from the load balancers", logs // older nodes do not tell abandoned requests apart, which are logged without a 5xx
+	case 2*r.CutOff > r.AppErrors:
+		return "because the application cuts off its responses", logs
+	}
+	return "with 5xx from the application", logs + " --status 5xx"
 }
 
 // isRecoveryUnknown reports whether a pool was failing when its traffic stopped.
@@ -90,7 +112,7 @@ func isStarting(st *inventory.State, p *inventory.Pool, now time.Time) bool {
 		return now.Sub(p.Created) < firstCheckTime
 	}
 	return p.Failures == 0 && !slices.ContainsFunc(st.PoolServers(p.Name), func(d *inventory.Droplet) bool {
-		return !d.Phase.Leaving() && (d.Replaces != "" || now.Sub(d.Created) > firstBootTime)
+		return !d.Phase.Leaving() && (d.Replaces != "" || now.Sub(d.Created) > serving.FirstBootTime)
 	})
 }
 

@@ -8,11 +8,13 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/model/problem"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// Problems returns the conditions behind the verdict and incidents, most severe first. local are those that only this node knows.
+// Problems returns the conditions behind the verdict and incidents, most severe first, and a site's before a worker's.
+// local are those that only this node knows.
 func Problems(st *inventory.State, local []inventory.Condition, now time.Time) []inventory.Condition {
 	active := slices.Concat(OfHealth(st, now), local, FoldWaitingNames(st, Active(st)))
 	all := slices.DeleteFunc(slices.Clone(active), func(c inventory.Condition) bool {
@@ -25,9 +27,14 @@ func Problems(st *inventory.State, local []inventory.Condition, now time.Time) [
 	addCauses(st, all, now)
 	addCreateFailures(st, all)
 	slices.SortStableFunc(all, func(a, b inventory.Condition) int {
-		return cmp.Compare(condition.SeverityOf(b.Type), condition.SeverityOf(a.Type))
+		return cmp.Or(compareSeverity(a, b), problem.CompareWorkersLast(st, a.Pool, b.Pool))
 	})
 	return all
+}
+
+// compareSeverity sorts the most severe first.
+func compareSeverity(a, b inventory.Condition) int {
+	return cmp.Compare(condition.SeverityOf(b.Type), condition.SeverityOf(a.Type))
 }
 
 // judge returns the verdict that follows from problems, which are sorted by severity.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/problem"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -71,8 +72,8 @@ func ReleaseError(st *inventory.State, p *inventory.Pool) error {
 		}
 	}
 	fixes := []string{api.ReleaseFix(p.Name, string(run.State))}
-	if release.Fallback(st, p) != nil && UndoGeneration(st, p, release.CurrentRollout(st, p)) > 0 {
-		fixes = append(fixes, "or roll back with `doproxy rollback "+p.Name+"`"+release.UndoCaveat(st, release.CurrentRollout(st, p)))
+	if rollback := problem.RollbackAlternative(st, p); rollback != "" {
+		fixes = append(fixes, rollback)
 	}
 	return WithLog(api.WithOutcome(api.OperationStopped(api.PoolName(p.Name), run.Message, fixes...), api.OutcomeMigrationFailed), run.Log)
 }
