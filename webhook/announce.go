@@ -97,7 +97,7 @@ func (o *outbox) nextAnnouncement(st *inventory.State, now time.Time) message {
 	if !o.isGrouping() {
 		return message{events: due[:1], announced: []string{due[0].Parameters[ParameterKey]}}
 	}
-	m := o.groupIncidents(due)
+	m := o.groupIncidents(st, due)
 	m.ids = nil // they are not pending
 	return m
 }

@@ -88,8 +88,10 @@ func lineOf(e inventory.Event) string {
 	text := strings.TrimSpace(fmt.Sprintf("%s %s", subjectType(&e), cmp.Or(e.Droplet, e.Pool, e.Node))) + ": " + clip(e.Message, maxMessage)
 	if e.Type == EventIncidentStarted {
 		text = strings.ToUpper(e.Parameters[ParameterSeverity]) + " " + text + ". Since " + prose.Time(startOf(e))
-	}
-	if e.Fix != "" {
+		if e.Fix != "" {
+			text += ". Fix: " + e.Fix
+		}
+	} else if e.Fix != "" {
 		text += " (fix: " + e.Fix + ")"
 	}
 	return strings.Join(strings.Fields(text), " ")

@@ -97,6 +97,7 @@ func (c *controller) planOutbox(v control.View, o *outbox, plan *control.Plan) {
 	if !o.isBusy { // what the previous receiver accepts is not announced to this one
 		o.followReceiver(v.State, progress.Mod == 0)
 	}
+	o.followTests(v.State)
 	o.take(v.State)
 	o.skip(v.Now.Add(v.WallAhead))
 	o.dropEnded(v.State)
@@ -108,7 +109,7 @@ func (c *controller) planOutbox(v control.View, o *outbox, plan *control.Plan) {
 	case v.Now.Before(due):
 		plan.Next = timing.Sooner(plan.Next, due)
 	case len(o.pending) > 0 && !o.needsReload():
-		plan.Calls = append(plan.Calls, c.send(o, o.nextMessage()))
+		plan.Calls = append(plan.Calls, c.send(o, o.nextMessage(v.State)))
 	case !o.isWhole:
 		plan.Calls = append(plan.Calls, c.load(o, v.State))
 	default:

@@ -11,6 +11,8 @@ import (
 func Wants(w *inventory.Webhook, e *inventory.Event) bool {
 	kind := subjectType(e)
 	switch {
+	case kind == EventTest: // its receiver has it already
+		return false
 	case !matchesTypes(w, e), len(w.Pools) > 0 && !slices.Contains(w.Pools, e.Pool),
 		kind == EventFailing && e.Parameters[ParameterWebhook] == w.Name:
 		return false

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/lists"
+	"github.com/doproxy/doproxy/internal/model/problem"
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -41,7 +42,7 @@ func (o *outbox) isGrouping() bool {
 }
 
 // groupIncidents returns one message for the first incident and those like it. A start and a resolution never overtake each other.
-func (o *outbox) groupIncidents(waiting []inventory.Event) (m message) {
+func (o *outbox) groupIncidents(st *inventory.State, waiting []inventory.Event) (m message) {
 	if waiting[0].Type == EventIncidentResolved && !o.format().isChat {
 		return o.resolveAlerts(waiting[0])
 	}
@@ -57,6 +58,7 @@ func (o *outbox) groupIncidents(waiting []inventory.Event) (m message) {
 			continue
 		}
 		group = append(group, e)
+		slices.SortStableFunc(group, func(a, b inventory.Event) int { return problem.CompareWorkersLast(st, a.Pool, b.Pool) })
 		merged := merge(group)
 		if len(group) > 1 && chatSize(merged.Message) > o.textLimit() {
 			break

@@ -20,6 +20,8 @@ const (
 	maxAge = 23 * time.Hour
 	// shortestPause and longestPause bound the time between a request that failed and the next.
 	shortestPause, longestPause = time.Second, 5 * time.Minute
+	// incidentPause replaces longestPause for a receiver of incidents. With sendTimeout, it gets an attempt every 30 seconds.
+	incidentPause = 20 * time.Second
 	// failuresToReport is how many failures in a row make a condition: some seconds, which a receiver may need to restart.
 	failuresToReport = 4
 	// waitToReport is the Retry-After from which one failure makes a condition.
@@ -58,6 +60,9 @@ type outbox struct {
 	// acceptedAt is when the receiver last accepted a message, and acceptedCount how many events that covered.
 	acceptedAt    time.Time
 	acceptedCount int
+
+	// lastTest is the ID of the latest successful test that has ended a pause.
+	lastTest string
 
 	isResumed    bool // it has what its record said
 	isBusy       bool // a call is in progress
@@ -164,7 +169,7 @@ func (o *outbox) skip(now time.Time) {
 
 // nextMessage returns what is sent now. While the receiver rejects the first event, every other request has a later one: an event that a
 // receiver cannot accept must not block the rest. An incident's events stay in order, or a pager would keep it open.
-func (o *outbox) nextMessage() message {
+func (o *outbox) nextMessage(st *inventory.State) message {
 	waiting := o.pending[:1]
 	switch isSuspect := o.failures >= failuresToReport && o.mayBlameEvent(); {
 	case isSuspect && o.failures%2 == 1 && !o.isAtFault:
@@ -176,7 +181,7 @@ func (o *outbox) nextMessage() message {
 		waiting = slices.DeleteFunc(slices.Clone(o.pending), func(e inventory.Event) bool { return !o.isWaiting(e) })
 	}
 	if o.isGrouping() {
-		return o.groupIncidents(waiting)
+		return o.groupIncidents(st, waiting)
 	}
 	e, ids := digest(waiting, o.textLimit())
 	return message{events: []inventory.Event{e}, ids: ids}
@@ -217,11 +222,32 @@ func (o *outbox) markFailed(ids []string, now time.Time, response Answer, err er
 		return
 	}
 	o.failures++
-	pause := max(control.Backoff(o.failures, shortestPause, longestPause), response.RetryAfter)
+	pause := max(control.Backoff(o.failures, shortestPause, o.pauseLimit()), response.RetryAfter)
 	if o.isGone() {
 		pause = longestSuspension
 	}
 	o.isAtFault, o.retryAt = false, now.Add(pause)
+}
+
+func (o *outbox) pauseLimit() time.Duration {
+	if o.webhook.Incidents != "" || o.webhook.NeedsAction {
+		return incidentPause
+	}
+	return longestPause
+}
+
+// followTests ends the pause once for each test that the receiver has accepted. It counts as failing until it accepts an event too.
+func (o *outbox) followTests(st *inventory.State) {
+	for _, e := range slices.Backward(st.Events) {
+		if e.Type != EventTest || e.Parameters[ParameterWebhook] != o.webhook.Name {
+			continue
+		}
+		if e.ID != o.lastTest {
+			o.lastTest = e.ID
+			o.retryAt = time.Time{}
+		}
+		return
+	}
 }
 
 func (o *outbox) condition() inventory.Condition {

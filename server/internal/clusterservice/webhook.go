@@ -2,6 +2,7 @@ package clusterservice
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/secret"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/condition"
 	"github.com/doproxy/doproxy/webhook"
 )
 
@@ -36,6 +38,9 @@ func (s *Service) TestWebhook(ctx context.Context, req *pb.TestWebhookRequest) (
 		}
 		if err != nil {
 			m.Error = secret.Hide(err.Error())
+		} else if isFailing(st, w.Name) { // the leader then retries immediately
+			s.Store.RecordEvent(ctx, inventory.Event{Type: webhook.EventTest, Node: s.Store.Node,
+				Message: "webhook " + w.Name + " accepted a test", Parameters: map[string]string{webhook.ParameterWebhook: w.Name}})
 		}
 		return m, nil
 	}
@@ -44,4 +49,10 @@ func (s *Service) TestWebhook(ctx context.Context, req *pb.TestWebhookRequest) (
 		fix = "is not a configured webhook: use one of " + strings.Join(names, ", ")
 	}
 	return nil, api.Invalid("webhook", req.GetWebhook(), fix)
+}
+
+func isFailing(st *inventory.State, name string) bool {
+	return slices.ContainsFunc(condition.Reported(st), func(c inventory.Condition) bool {
+		return c.Type == webhook.EventFailing && c.Parameters[webhook.ParameterWebhook] == name
+	})
 }
