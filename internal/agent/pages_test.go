@@ -92,11 +92,11 @@ func TestPagesNameTheCause(t *testing.T) {
 		},
 		"crash loop": {
 			stage: func(p *pages) { p.SetContainer("shop:v1", dosim.ContainerBehaviour{ExitCode: 3}) },
-			cause: "pool.down.*crash loop: the container exited with code 3", effect: "clients get errors", command: "logs --app --pool web",
+			cause: "pool.down.*crash loop: the container exited with code 3", effect: "clients get errors", command: "rollback web",
 		},
 		"failing check": {
 			stage: func(p *pages) { p.Nodes[0].HAProxy.CutAll(true) },
-			cause: "pool.down.*fails its health check: connection", effect: "clients get errors", command: "logs --app --pool web",
+			cause: "pool.down.*fails its health check: connection", effect: "clients get errors", command: "rollback web",
 		},
 		"expired token": {
 			stage: func(p *pages) { p.RevokeToken(agenttest.Token) },

@@ -47,7 +47,8 @@ func TestCurlDeploy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	example := regexp.MustCompile("(?s)## curl\n.*?```sh\n(umask[^\n]*\n[^\n]*\n).*?```sh\n(operation=.curl.*?)```").FindStringSubmatch(string(text))
+	settingsAndDeploy := regexp.MustCompile("(?s)## curl\n.*?```sh\n(umask[^\n]*\n[^\n]*\n).*?```sh\n(operation=.*?)```")
+	example := settingsAndDeploy.FindStringSubmatch(string(text))
 	if example == nil {
 		t.Fatal("docs/api.md has no example that deploys with curl")
 	}

@@ -184,7 +184,7 @@ func TestOutageOfASiteComesBeforeItsWorker(t *testing.T) {
 		s.script("shop", "v1", dosim.Behaviour{Unhealthy: true})
 		time.Sleep(90 * time.Second)
 
-		s.wantMatch("status", s.problems("status")[0], "^✗ shop: clients get errors")
+		s.wantMatch("status", s.problems("status")[0], "^✗ shop: clients get errors.*\n  see `doproxy logs --app --pool shop`\n")
 		s.wantMatch("card", s.firstCard(), "^ ?shop")
 		s.wantMatch("page", p.all(), `"summary":"test: 2 incidents started: CRITICAL pool.down shop`)
 

@@ -45,7 +45,8 @@ func (st Style) related(worst view.Finding) string {
 			break
 		}
 		isGiven := slices.ContainsFunc(fixes, func(given string) bool { return strings.Contains(given, f.Fix) })
-		if isGiven || st.Brief && worst.HasBetterFix(f) {
+		isSecondBest := st.Brief && worst.HasBetterFix(f)
+		if isGiven || isSecondBest {
 			f.Fix = ""
 		} else {
 			fixes = append(fixes, f.Fix)

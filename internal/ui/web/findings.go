@@ -168,7 +168,8 @@ func (c cluster) advise(k *card, suspect *pb.Rollout) {
 		isReplaced := guideOf(f).ReplacesFix && len(buttons)+len(links) > 0 && !c.cannotStart(f)
 		isGiven := slices.ContainsFunc(k.Fixes, func(given string) bool { return strings.Contains(given, f.Fix) })
 		isSecondBest := len(k.Buttons)+len(k.Fixes) > 0 && f.ID != k.ID && k.HasBetterFix(f)
-		if f.Fix != "" && !isReplaced && !isGiven && !isSecondBest {
+		isNeedless := isReplaced || isGiven || isSecondBest
+		if f.Fix != "" && !isNeedless {
 			k.Fixes = append(k.Fixes, f.Fix)
 		}
 	}

@@ -80,7 +80,8 @@ func describeRecentDeploy(st *inventory.State, p *inventory.Pool, now time.Time)
 
 // adviseOnRelease replaces a problem's fix with the command that undoes a recent deploy, or a rollback that fails.
 func adviseOnRelease(st *inventory.State, p *inventory.Pool, c *inventory.Condition, now time.Time) {
-	g, r := recentGeneration(st, p, now), release.CurrentRollout(st, p)
+	g := recentGeneration(st, p, now)
+	r := release.CurrentRollout(st, p)
 	// In a shared outage the previous release fails too. Where nodes differ, the network is at fault.
 	if g == nil || release.IsInOutage(r) || isUnreachable(st, p) {
 		return

@@ -138,7 +138,8 @@ func (m *impact) servesNobody(node string) bool {
 
 func (m *impact) isInDoubt(node string) bool {
 	n := m.st.Nodes.Get(node)
-	return n == nil || n.HAProxy != "running" || m.servesNobody(node) || m.has(node, condition.NodeCutOff)
+	isRunning := n != nil && n.HAProxy == "running"
+	return !isRunning || m.servesNobody(node) || m.has(node, condition.NodeCutOff)
 }
 
 func (m *impact) has(node string, kind inventory.EventType) bool {

@@ -25,7 +25,8 @@ func OfTraffic(st *inventory.State, p *inventory.Pool, now time.Time) *inventory
 	serving, unhealthy := CountServing(st, p.Name)
 	rate := verdict.ReportOf(st, p.Name)
 	isFailing := rate.IsBad(verdict.Health)
-	noun, inspect := serverNoun(p), inspectFix(p, serving)
+	noun := serverNoun(p)
+	inspect := inspectFix(p, serving)
 	var reach poolReach
 	if serving == unhealthy {
 		reach = reachOf(st, p.Name)
