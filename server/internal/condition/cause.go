@@ -87,7 +87,7 @@ func adviseOnRelease(st *inventory.State, p *inventory.Pool, c *inventory.Condit
 		return
 	}
 	if g.Trigger == inventory.TriggerTemplate && release.LastGood(st, r) != nil {
-		c.Fix = "roll back with " + problem.RollbackCommand(st, p)
+		c.Fix = adviseRollback(st, p, c.Fix)
 		return
 	}
 
@@ -98,6 +98,16 @@ func adviseOnRelease(st *inventory.State, p *inventory.Pool, c *inventory.Condit
 			condition.ParameterGeneration: fmt.Sprint(g.Number), condition.ParameterRollbackTo: fmt.Sprint(target.Number),
 		}
 	}
+}
+
+// adviseRollback returns the fix after a deploy. If a rollback brings back a credential, which may be revoked by now, it comes only after
+// a look at the cause.
+func adviseRollback(st *inventory.State, p *inventory.Pool, inspect string) string {
+	rollback := "roll back with " + problem.RollbackCommand(st, p)
+	if release.UndoCaveat(st, release.CurrentRollout(st, p)) == "" {
+		return rollback
+	}
+	return inspect + ". Only if the change is at fault, " + rollback
 }
 
 // isUnreachable reports whether most nodes find all of a pool's servers down, and another node does not.
