@@ -77,7 +77,7 @@ func (y *year) overHTTP(change func()) {
 	visitors.end()
 }
 
-// withFailures is step for a change that costs requests. The next step shows that they succeed again.
+// withFailures makes a change that costs requests. The next step shows that they succeed again.
 func (y *year) withFailures(name string, change func()) {
 	y.t.Log("=====", name)
 	visitors := y.startVisitors("https://"+site, 20)
@@ -242,8 +242,15 @@ func (y *year) wantStored(after, want string) {
 	}
 }
 
-// get requests a path of the site at an address, and follows redirects. user may be empty.
-func (y *year) get(address, url, user string) (response *http.Response, body string) {
+// visit is what a client gets after all redirects.
+type visit struct {
+	host   string
+	status int
+	body   string
+}
+
+// get requests a URL at an address. user may be empty.
+func (y *year) get(address, url, user string) visit {
 	y.t.Helper()
 	request, err := http.NewRequestWithContext(y.t.Context(), http.MethodGet, url, nil)
 	if err != nil {
@@ -252,7 +259,7 @@ func (y *year) get(address, url, user string) (response *http.Response, body str
 	if user != "" {
 		request.SetBasicAuth(user, adminPassword)
 	}
-	response, err = y.ca.client(address).Do(request)
+	response, err := y.ca.client(address).Do(request)
 	if err != nil {
 		y.t.Fatal(err)
 	}
@@ -262,7 +269,7 @@ func (y *year) get(address, url, user string) (response *http.Response, body str
 	if err != nil {
 		y.t.Fatal(err)
 	}
-	return response, string(text)
+	return visit{response.Request.URL.Host, response.StatusCode, string(text)}
 }
 
 // wantRelease checks the version and the password of the application at an address.
@@ -270,22 +277,19 @@ func (y *year) wantRelease(address string) {
 	y.t.Helper()
 	want := y.version + "|" + y.password + "|"
 	for range 6 {
-		if _, got := y.get(address, "https://"+site, ""); got != want {
+		if got := y.get(address, "https://"+site, "").body; got != want {
 			y.t.Fatalf("%s: got the response %q, want %q", address, got, want)
 		}
 	}
 }
 
 // currentHost returns the host that serves the site's visitors.
-func (y *year) currentHost() string {
-	response, _ := y.get(y.address, "https://"+site, "")
-	return response.Request.URL.Host
-}
+func (y *year) currentHost() string { return y.get(y.address, "https://"+site, "").host }
 
 func (y *year) wantAdminPage(user string, want int) {
 	y.t.Helper()
-	if response, _ := y.get(y.address, "https://"+y.currentHost()+"/admin", user); response.StatusCode != want {
-		y.t.Errorf("/admin as %s: got the status %d, want %d", user, response.StatusCode, want)
+	if got := y.get(y.address, "https://"+y.currentHost()+"/admin", user).status; got != want {
+		y.t.Errorf("/admin as %s: got the status %d, want %d", user, got, want)
 	}
 }
 

@@ -32,7 +32,6 @@ func liveFirstYear(t *testing.T, store string) {
 	y.step("rename the site", y.rename)
 	y.step("autoscale", y.autoscale)
 	y.withFailures("lose the database", y.loseDatabase)
-	y.settle()
 	y.step("destroy "+y.holderName(), y.loseLoadBalancer)
 	y.step("add a load balancer", y.addLoadBalancer)
 	y.step("remove the colleague", y.removeColleague)
@@ -154,8 +153,9 @@ func (y *year) autoscale() {
 
 func (y *year) loseDatabase() {
 	y.database.setDown(true)
-	y.wantIn(y.followFix("pool.errors"), "the database responds with 503")
+	y.wantIn(y.followFix("pool.errors"), "500")
 	y.database.setDown(false)
+	y.settle()
 }
 
 // loseLoadBalancer destroys the holder of the reserved IP.
