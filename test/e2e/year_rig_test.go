@@ -137,7 +137,7 @@ func (y *year) problems() []yearProblem {
 	if err := json.Unmarshal([]byte(y.output("status", "-o", "json")), &status); err != nil {
 		y.t.Fatal(err)
 	}
-	return slices.DeleteFunc(status.Health.Problems, func(p yearProblem) bool { return p.Severity == "SEVERITY_INFO" })
+	return slices.DeleteFunc(status.Health.Problems, func(p yearProblem) bool { return p.Severity == "info" })
 }
 
 var quotedCommand = regexp.MustCompile("`(doproxy [^`]+)`")
@@ -229,10 +229,11 @@ func (y *year) setUpPipeline() {
 	y.pipeline.write("pools.yml", "pools:\n"+withoutSecrets.Replace(pools))
 }
 
-var yamlComment = regexp.MustCompile(`(?m)^#.*\n`)
+// backupHeader matches the comments of a backup, and its time.
+var backupHeader = regexp.MustCompile(`(?m)^(#|  time: ).*\n`)
 
 // stored returns the pools and settings, with a hash in place of each secret.
-func (y *year) stored() string { return yamlComment.ReplaceAllString(y.output("backup"), "") }
+func (y *year) stored() string { return backupHeader.ReplaceAllString(y.output("backup"), "") }
 
 func (y *year) wantStored(after, want string) {
 	y.t.Helper()
@@ -309,7 +310,7 @@ func (y *year) awaitServing(count int) {
 		if err := json.Unmarshal([]byte(y.output("droplet", "list", "web", "-o", "json")), &list); err != nil {
 			return err
 		}
-		want := slices.Repeat([]struct{ Phase string }{{"PHASE_SERVING"}}, count)
+		want := slices.Repeat([]struct{ Phase string }{{"serving"}}, count)
 		if !slices.Equal(list.Droplets, want) {
 			return fmt.Errorf("got the droplets %v, want %v", list.Droplets, want)
 		}
