@@ -12,12 +12,14 @@ import (
 
 // loadRules is a script that loads a ruleSet from its standard input, and makes connection tracking forget unanswered connections.
 //
-// By default Linux remembers for up to two minutes where such a connection went. A client that reused its source port would reach the
+// By default Linux remembers for up to five minutes where such a connection went. A client that reused its source port would reach the
 // previous holder of a reserved IP, even a deleted one. The settings exist only once nft has loaded the kernel's module.
+// After max_retrans retransmissions another timeout applies, which must stay long because it also holds for slow readers.
 const loadRules = `nft -f -
-for state in syn_sent fin_wait last_ack; do
+for state in syn_sent unacknowledged fin_wait last_ack; do
   echo 2 >/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_$state
-done`
+done
+echo 255 >/proc/sys/net/netfilter/nf_conntrack_tcp_max_retrans`
 
 // ruleSet writes the hub's packet filter, for nft: reserved IPs lead to the droplets that hold them, and what a droplet's
 // firewalls do not allow is dropped. Connections that are open stay where they are.

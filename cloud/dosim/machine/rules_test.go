@@ -1,10 +1,15 @@
 package machine_test
 
 import (
+	"errors"
+	"io"
+	"net"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/digitalocean/godo"
+	"golang.org/x/sys/unix"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
 	"github.com/doproxy/doproxy/cloud/dosim/machine"
@@ -104,7 +109,7 @@ func TestTrafficBetweenDroplets(t *testing.T) {
 	eventually(t, "the new machine to answer", func() bool { return get(cloud.HTTP, private(lbDroplet)) != "" })
 }
 
-// A client that got no response from a reserved IP reaches its next holder, even from the same source port.
+// A client that got no response from a reserved IP, to a connection or to a request, reaches its next holder even from the same source port.
 //
 //test:tier full (whole machines)
 func TestReservedIPForgetsLostHolder(t *testing.T) {
@@ -127,16 +132,22 @@ func TestReservedIPForgetsLostHolder(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	askFromOnePort := func(seconds string) (output string, exitCode int) {
-		curl := hub.Command(ctx, "curl", "-sS", "--local-port", "20000", "--max-time", seconds, "http://"+reserved.IP+"/hostname")
+	askFromPort := func(port, seconds string) (output string, exitCode int) {
+		curl := hub.Command(ctx, "curl", "-sS", "--local-port", port, "--max-time", seconds, "http://"+reserved.IP+"/hostname")
 		out, _ := curl.CombinedOutput() // the exit code has the result
 		return strings.TrimSpace(string(out)), curl.ProcessState.ExitCode()
 	}
 	eventually(t, "the first holder to respond", func() bool { return get(cloud.HTTP, reserved.IP) != "" })
+	open, err := hub.Dial(ctx, "tcp4", reserved.IP+":80")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, requestPort, _ := net.SplitHostPort(open.LocalAddr().String())
 
-	const curlTimedOut = 28
+	const curlTimedOut, connectPort = 28, "20000"
 	lost.Run("ip", "route", "add", "blackhole", machine.HubAddress.String(), "table", "local") // it stops responding
-	if got, code := askFromOnePort("1"); code != curlTimedOut {
+	sendUntilTimeout(t, open)
+	if got, code := askFromPort(connectPort, "1"); code != curlTimedOut {
 		t.Fatalf("from the lost holder: got %q and exit code %d, want a timeout", got, code)
 	}
 	if _, _, err := cloud.API.ReservedIPActions.Assign(ctx, reserved.IP, nextDroplet.ID); err != nil {
@@ -144,7 +155,33 @@ func TestReservedIPForgetsLostHolder(t *testing.T) {
 	}
 	eventually(t, "the next holder to respond", func() bool { return get(cloud.HTTP, reserved.IP) != "" })
 
-	if got, _ := askFromOnePort("20"); got != nextDroplet.Name {
-		t.Errorf("after the move: got %q, want %q", got, nextDroplet.Name)
+	for _, port := range []string{connectPort, requestPort} {
+		if got, _ := askFromPort(port, "20"); got != nextDroplet.Name {
+			t.Errorf("after the move, from port %s: got %q, want %q", port, got, nextDroplet.Name)
+		}
+	}
+}
+
+// sendUntilTimeout sends data that is never acknowledged. The kernel then drops the connection without a FIN or a reset.
+func sendUntilTimeout(t *testing.T, conn net.Conn) {
+	t.Helper()
+	defer conn.Close()
+
+	socket, err := conn.(syscall.Conn).SyscallConn()
+	if err != nil {
+		t.Fatal(err)
+	}
+	const milliseconds = 500
+	var optionErr error
+	err = socket.Control(func(fd uintptr) { optionErr = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, milliseconds) })
+	if err := errors.Join(err, optionErr); err != nil {
+		t.Fatal(err)
+	}
+
+	if _, err := io.WriteString(conn, "GET / HTTP/1.0\r\n"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := io.ReadAll(conn); !errors.Is(err, syscall.ETIMEDOUT) {
+		t.Fatalf("from the lost holder: got %v, want a timeout", err)
 	}
 }
