@@ -48,8 +48,15 @@ type cluster struct {
 
 func run(t *testing.T, nodes int, test func(*cluster)) {
 	t.Helper()
+	runWith(t, agenttest.Options{Nodes: nodes}, test)
+}
+
+func runWith(t *testing.T, options agenttest.Options, test func(*cluster)) {
+	t.Helper()
 	c := &cluster{faults: map[string]error{}}
-	agenttest.Run(t, agenttest.Options{Nodes: nodes, CertificateFault: c.faultOf, Locate: locate}, func(inner *agenttest.Cluster) {
+	options.CertificateFault = c.faultOf
+	options.Locate = locate
+	agenttest.Run(t, options, func(inner *agenttest.Cluster) {
 		c.Cluster = inner
 		c.Serve("10.9.9.9:80", c)
 		c.apply(`notifications: {webhooks: [{name: pager, url: "http://10.9.9.9:80/", incidents: critical, types: [https],

@@ -17,6 +17,7 @@ import (
 	"github.com/doproxy/doproxy/internal/keyring/pki"
 	"github.com/doproxy/doproxy/internal/model/hostcert"
 	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/test/agenttest"
 )
 
 var (
@@ -48,7 +49,9 @@ type step struct {
 }
 
 func simulate(t *testing.T, seed uint64) (steps []step) {
-	run(t, 1, func(c *cluster) {
+	// With latency, an agent that starts sees an unwanted certificate's record before it deletes that as the leader. A node that never
+	// saw the record keeps the certificate until it expires, because the store may have lost it.
+	runWith(t, agenttest.Options{Nodes: 1, StoreLatency: time.Millisecond}, func(c *cluster) {
 		c.skipsDryRuns = seed%5 != 0 // they take a quarter of the time
 		_, _, err := c.API.Domains.Create(c.Context(), &godo.DomainCreateRequest{Name: "example.com"})
 		c.must(err)
