@@ -169,6 +169,7 @@ func (c *cluster) start(name string, more ...net.Listener) *node {
 	n.server = s
 	l := bufconn.Listen(1 << 20)
 	n.conn, err = grpc.NewClient("passthrough:bufconn", grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithStaticStreamWindowSize(64<<10), // a window that grows would hide a slow reader from the server
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return l.DialContext(ctx) }))
 	if err != nil {
 		c.t.Fatalf("NewClient: %v", err)
