@@ -43,7 +43,10 @@ type year struct {
 
 func newYear(t *testing.T) *year {
 	t.Helper()
-	s := newContainerSite(t)
+	s := newContainerSiteWith(t, func(o *dosim.Options) {
+		o.WithdrawnImages = nil
+		o.LimitedTokens[nextToken] = o.LimitedTokens[launchToken]
+	})
 	y := &year{launchedSite: launchedSite{s.laptop, firstReservedIP, s.ca}, containers: s, version: "v1", password: "first-password"}
 	y.database = startDatabase(t, s.hub, y.password)
 	y.emptyAccount = y.account()
@@ -169,7 +172,13 @@ func (y *year) followFix(problemType string) string {
 // manual returns the first shell block after a heading.
 func (y *year) manual(page, heading string) string {
 	y.t.Helper()
-	return documented(y.t, page, regexp.MustCompile("(?s)# "+heading+"\n.*?```sh\n(.*?)```"))
+	return y.manualStep(page, heading, "")
+}
+
+// manualStep returns the first shell block after a heading that begins with a command.
+func (y *year) manualStep(page, heading, command string) string {
+	y.t.Helper()
+	return documented(y.t, page, regexp.MustCompile("(?s)# "+heading+"\n.*?```sh\n *("+command+".*?)```"))
 }
 
 func (y *year) image(tag string) string {

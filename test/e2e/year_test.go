@@ -27,7 +27,7 @@ func liveFirstYear(t *testing.T, store string) {
 	y.step("invite a colleague and a pipeline", y.invite)
 	y.withFailures("deploy a bad release", y.deployBadRelease)
 	y.step("deploy a good release", y.deployGoodRelease)
-	y.step("rotate the password", func() { y.rotatePassword("second-password") })
+	y.step("rotate the password", y.rotatePassword)
 	y.step("use the earlier files", y.useEarlierFiles)
 	y.step("rename the site", y.rename)
 	y.step("autoscale", y.autoscale)
@@ -102,14 +102,18 @@ func (y *year) deployGoodRelease() {
 	y.version = "v2"
 }
 
-// rotatePassword revokes the old password as soon as the command has succeeded.
-func (y *year) rotatePassword(password string) {
+func (y *year) rotatePassword() {
+	y.changePassword("second-password", func() { y.typed("echo second-password | doproxy secret set web PASSWORD") })
+}
+
+// changePassword revokes the old password as soon as tellCluster has succeeded.
+func (y *year) changePassword(password string, tellCluster func()) {
 	y.database.accept(y.password, password)
-	y.typed("echo " + password + " | doproxy secret set web PASSWORD")
+	y.write("secrets.env", "PASSWORD="+password+"\n")
+	tellCluster()
+
 	y.database.accept(password)
 	y.password = password
-
-	y.write("secrets.env", "PASSWORD="+password+"\n")
 	y.apply()
 }
 
@@ -171,15 +175,36 @@ func (y *year) addLoadBalancer() {
 	y.awaitLoadBalancers(4, 0)
 }
 
-// removeColleague takes the steps that concern the application. TestRemoveColleague has the whole procedure.
+// removeColleague follows the procedure for an admin. Alice had no root login, so the machines stay.
 func (y *year) removeColleague() {
-	y.typed(y.manual("docs/access.md", "Remove a colleague"))
+	step := func(firstCommand string, edits ...string) {
+		y.typed(strings.NewReplacer(edits...).Replace(y.manualStep("docs/access.md", "Remove a colleague", firstCommand)))
+	}
+	step("doproxy access revoke")
+	y.alice.wantExit(8, "doproxy status")
 	y.apply(regexp.MustCompile(`alice: "[^"]+", `).FindString(y.read("pools.yml")), "")
-	y.rotatePassword("third-password")
+
+	step("doproxy cluster token revoke", "doproxy cluster rotate-token", "echo "+nextToken+" | doproxy cluster rotate-token")
+	y.cloud.RevokeToken(launchToken)
+	y.env = append(y.env, "DIGITALOCEAN_ACCESS_TOKEN="+nextToken)
+
+	step("doproxy backup enable", "URL", hubFolder)
+	y.typed("mv new.key shop.key")
+
+	step("doproxy cluster rotate-ca", "doproxy client-cert retire", "") // the pipeline must trust the new CA first
+	y.pipeline.typed("doproxy client-cert authority --update")
+	y.typed("doproxy client-cert retire --yes")
+
+	y.changePassword("third-password", func() {
+		step("doproxy secret rotate-key", "revoke "+site, "revoke --yes "+site)
+	})
 }
 
 func (y *year) checkRemovedAccess() {
-	y.alice.wantExit(8, "doproxy status")
+	if out, code := y.alice.try("doproxy status"); code == 0 {
+		y.t.Errorf("Alice got %s, want an error", out)
+	}
+	y.pipeline.typed("doproxy pool list")
 	y.wantAdminPage("alice", http.StatusUnauthorized)
 	y.wantAdminPage("owner", http.StatusOK)
 
