@@ -112,6 +112,7 @@ func (y *year) await(what string, check func() error) {
 	deadline := time.Now().Add(longPatience)
 	for err := check(); err != nil; err = check() {
 		if time.Now().After(deadline) {
+			y.try("doproxy status")
 			y.t.Fatalf("%s: %v", what, err)
 		}
 		time.Sleep(2 * time.Second)

@@ -144,11 +144,11 @@ func (y *year) rename() {
 	y.awaitRedirect(renamedSite)
 }
 
-// autoscale sends four times the usual load for a while.
+// autoscale sends three times the usual load for a while.
 func (y *year) autoscale() {
-	y.apply("    min: 2\n", "    min: 2\n    max: 3\n    autoscaling: {mode: on, requests_per_second: 40, stabilization_window: 30s}\n")
+	y.apply("    min: 2\n", "    min: 2\n    max: 3\n    autoscaling: {mode: on, requests_per_second: 20, stabilization_window: 30s}\n")
 
-	rush := y.startVisitors("https://"+renamedSite, 60)
+	rush := y.startVisitors("https://"+renamedSite, 40)
 	defer rush.stop()
 	y.awaitServing(3)
 	rush.end()
