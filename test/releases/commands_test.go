@@ -91,6 +91,24 @@ func TestImportOperationNamesEachRejection(t *testing.T) {
 	})
 }
 
+func TestRepeatedImportWaitsAgain(t *testing.T) {
+	run(t, shop("min: 1"), func(s site) {
+		server := s.CreateServer("other", "is-other")
+		setBehaviour := func(b dosim.Behaviour) { s.check(s.Cloud.SetBehaviour(s.Context(), dosim.Selector{Tag: "is-other"}, b)) }
+		setBehaviour(dosim.Behaviour{NoApp: true})
+		command := "droplet import --pool web --yes --timeout 30s " + s.file(fmt.Sprintln(server.ID))
+		s.expect(7, command)
+		s.expect(7, command, "1 in the inventory already")
+
+		setBehaviour(works)
+		s.expect(0, command, fmt.Sprintf("Success: %d imported", server.ID))
+
+		setBehaviour(dosim.Behaviour{NoApp: true})
+		time.Sleep(10 * time.Second)
+		s.expect(0, command, "1 in the inventory already") // the import is complete, whatever has happened since
+	})
+}
+
 func TestImportWithMixedResults(t *testing.T) {
 	run(t, shop("min: 1"), func(s site) {
 		untagged := int64(s.CreateServer("other").ID)

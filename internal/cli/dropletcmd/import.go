@@ -139,13 +139,11 @@ type rejectedImport struct {
 	exit   int
 }
 
-// await waits until no droplet of a response is pending.
+// await waits until no droplet of a response is pending. Its operation also has those that an earlier request left pending.
 func (f *importer) await(res *doproxyv1.ImportDropletsResponse) error {
 	f.waiting = slices.Clone(res.GetImporting())
-	if len(f.waiting) == 0 {
-		return nil
-	}
-	if !f.Flags.NoProgress && f.Format != "json" {
+	showsProgress := !f.Flags.NoProgress && f.Format != "json"
+	if showsProgress && len(f.waiting) > 0 {
 		fmt.Fprintf(f.ErrOut, "%s: importing %s\n", f.pool, view.Counted(int32(len(f.waiting)), "droplet"))
 	}
 
@@ -171,6 +169,9 @@ func (f *importer) follow(operation string) error {
 		if lacksItems && isFirst { // an older agent only counts the droplets
 			return progress.ErrNoOperation
 		}
+		if isFirst {
+			f.addPending(m.GetItems())
+		}
 		isFirst = false
 
 		for _, c := range m.GetConditions() {
@@ -189,6 +190,14 @@ func (f *importer) follow(operation string) error {
 	}
 	f.recordRejections(last.GetItems(), clierr.From(err))
 	return nil
+}
+
+func (f *importer) addPending(items []*doproxyv1.OperationItem) {
+	for _, item := range items {
+		if id := item.GetDropletId(); !slices.Contains(f.waiting, id) {
+			f.waiting = append(f.waiting, id)
+		}
+	}
 }
 
 // acceptExcept records that all pending droplets serve, apart from those of some items.

@@ -20,6 +20,9 @@ const importPoll = 500 * time.Millisecond
 
 // pollOnOlderAgent is follow for an agent that returns no operation.
 func (f *importer) pollOnOlderAgent() error {
+	if len(f.waiting) == 0 {
+		return nil
+	}
 	f.seen = map[int64]bool{}
 	for {
 		if err := f.poll(); err != nil || len(f.waiting) == 0 {

@@ -181,7 +181,8 @@ func (s *Service) ImportDroplets(ctx context.Context, req *pb.ImportDropletsRequ
 		}
 		s.Store.PutPool(&d.Txn, p, next)
 		d.Result = &pb.ImportDropletsResponse{Pool: view.PoolSummary(st, next), Importing: adding}
-		d.Operation = txn.Awaiting(change.Step{Kind: change.Import, Pool: p.Name, IDs: adding})
+		awaited := slices.Concat(adding, unfinishedImports(st, p, req.GetIds()))
+		d.Operation = txn.Awaiting(change.Step{Kind: change.Import, Pool: p.Name, IDs: awaited})
 		if m.DryRun {
 			d.Result.Forecast = s.Forecaster.Combined(st, &d.Txn, next)
 			if len(adding) > 0 {
@@ -195,6 +196,19 @@ func (s *Service) ImportDroplets(ctx context.Context, req *pb.ImportDropletsRequ
 		return d, nil
 	})
 	return out.Result, err
+}
+
+// unfinishedImports returns those of ids that a pool has or is importing, and that have not served yet. A repeated request waits for them.
+func unfinishedImports(st *inventory.State, p *inventory.Pool, ids []int64) []int64 {
+	unfinished := slices.Clone(p.Import)
+	for _, d := range st.PoolDroplets(p.Name) {
+		isStarting := d.Phase != inventory.Serving && !d.Phase.Leaving()
+		if isStarting && d.Served.IsZero() {
+			unfinished = append(unfinished, d.ID)
+		}
+	}
+	slices.Sort(unfinished)
+	return slices.DeleteFunc(slices.Compact(unfinished), func(id int64) bool { return !slices.Contains(ids, id) })
 }
 
 // unknownIDs returns the distinct IDs that the pool neither has nor is importing. An ID in another pool is an error.
