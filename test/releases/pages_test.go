@@ -198,6 +198,22 @@ func TestOutageOfASiteComesBeforeItsWorker(t *testing.T) {
 	})
 }
 
+func TestUngroupedReceiverGetsASiteBeforeItsWorker(t *testing.T) {
+	run(t, shop("min: 2")+jobs("min: 1"), func(s site) {
+		s.script("jobs", "v1", crashes)
+		s.script("shop", "v1", dosim.Behaviour{Unhealthy: true})
+		time.Sleep(time.Minute)
+		p := s.startPager(`incidents: critical, secret: "whsec_YW4gZXhhbXBsZTogbWFrZSB5b3VyIG93biE="`) // both incidents now start at the same time
+		time.Sleep(time.Minute)
+		s.wantMatch("pages", p.all(), `^.*"pools/shop".*\n.*"pools/jobs"`)
+
+		s.script("jobs", "v1", dosim.Behaviour{Container: onApache})
+		time.Sleep(10 * time.Minute)
+		s.wantMatch("resolution", p.all(), `resolved after .*no worker is running`)
+		s.wantNone(p.all(), "no longer in use")
+	})
+}
+
 func TestFailingReceiverOfIncidentsIsRetriedOften(t *testing.T) {
 	run(t, shop("min: 1"), func(s site) {
 		p := s.startPager(alertmanager)

@@ -21,6 +21,7 @@ func resolution(v control.View, i *inventory.Incident, s *sighting) (e inventory
 		return e, absence >= resolveDelay
 	}
 	switch p := v.State.Pools.Get(i.Condition.Pool); {
+	case p != nil && p.Worker && p.Desired > 0: // it gets no requests, although it is in use
 	case serving.IsUnused(v.State, p):
 		e.Message += " (the pool is no longer in use)"
 	case p.Worker, s.requests == verdict.Good:

@@ -10,7 +10,6 @@ import (
 
 	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/internal/model/condition"
-	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/webhook"
@@ -63,24 +62,35 @@ func (t *tracker) plan(v control.View) control.Plan {
 		clear(t.seen)
 		return plan
 	}
-	active := map[string][]inventory.Condition{}
-	for _, c := range t.sources.Problems() {
-		if !condition.Of(c.Type).Paging.Never {
-			active[keyOf(c)] = append(active[keyOf(c)], c)
-		}
-	}
+	active, keys := groupByKey(t.sources.Problems())
 	open, conditions := map[string]bool{}, sync.OnceValue(t.sources.Conditions)
 	for i := range v.State.Incidents.Values() {
 		open[i.Condition.Key] = true
 		plan.Groups = append(plan.Groups, t.update(v, i, active, conditions)...)
 	}
-	for key := range lists.ByKey(active) {
+	for _, key := range keys {
 		if !open[key] {
 			plan.Groups = append(plan.Groups, t.openIfDue(v, key, active)...)
 		}
 	}
 	maps.DeleteFunc(t.seen, func(key string, s *sighting) bool { return !open[key] && s.absence(v.Now) > maxPoolDelay })
 	return plan
+}
+
+// groupByKey returns the problems that may page by incident key, and the keys in the problems' order, in which receivers get them.
+func groupByKey(problems []inventory.Condition) (byKey map[string][]inventory.Condition, keys []string) {
+	byKey = map[string][]inventory.Condition{}
+	for _, c := range problems {
+		if condition.Of(c.Type).Paging.Never {
+			continue
+		}
+		key := keyOf(c)
+		if byKey[key] == nil {
+			keys = append(keys, key)
+		}
+		byKey[key] = append(byKey[key], c)
+	}
+	return byKey, keys
 }
 
 // observe records that the condition with a key is active.
