@@ -72,7 +72,8 @@ func TestWithdrawnSecretIsNamedWhereRollbackIsOffered(t *testing.T) {
 		s.script("shop", "v2", crashes)
 		time.Sleep(2 * time.Minute)
 		s.expect(0, "status", "Generation 3 changed only secret DB", "`doproxy rollback shop` (which "+warning)
-		s.expect(0, "status -o json", "`doproxy logs --app --pool shop`. Only if the change is at fault, roll back with")
+		s.expect(0, "status -o json", "`doproxy logs --app --pool shop`. Only if the change is at fault, roll back with",
+			"`doproxy droplet list shop`. Only if the recent release is at fault, `doproxy rollback shop`")
 
 		output := s.expect(0, "rollback shop --to 1 --dry-run", warning)
 		s.expect(0, regexp.MustCompile(`deploy shop shop:v1@sha256:\w+`).FindString(output))

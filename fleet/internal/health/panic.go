@@ -110,7 +110,8 @@ func reportPanic(p *draft.Pool, down []*draft.Droplet, serving int) {
 		outcome, fix = "none is replaced for that reason alone", "the rollout in progress replaces outdated droplets"
 	} else if failsAfterRelease(p) {
 		outcome += ", and the completed rollout is not rolled back automatically"
-		fix = "if the recent release is at fault, " + problem.RollbackCommand(p.View.State, p.Record()) + " rolls it back; " + fix
+		fix = "find the cause with `doproxy droplet list " + p.Name() + "`. Only if the recent release is at fault, " +
+			problem.RollbackCommand(p.View.State, p.Record()) + " rolls it back"
 	}
 	p.Notes.AddCondition("healing "+p.Name(), condition.HealingHeld, p.Name(), "", fmt.Sprintf(
 		"pool %s: %d of %d droplets fail their health check. The application or the check is the likely cause, so %s",
