@@ -2,6 +2,7 @@ package releases_test
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -39,6 +40,22 @@ func TestCanaryDuringDrainKeepsTheReleaseThatServes(t *testing.T) {
 		}
 		s.wantList("serving", s.serving(), "v2", "v2", "v3")
 		s.wantList("bought", s.versions(func(d dosim.DropletView) bool { return d.CreatedAt.After(began.Add(-time.Second)) }), "v3")
+	})
+}
+
+func TestBadDeployWhileAllDropletsDrainIsRolledBack(t *testing.T) {
+	run(t, shop("min: 2"), func(s site) {
+		endRequests := s.holdRequests()
+		s.expect(0, "apply --yes --no-wait -f "+s.file("pools:\n"+shop("min: 0")))
+		s.expect(0, "scale shop=0 --no-wait")
+		time.Sleep(5 * time.Second)
+		s.wantList("running during the drain", s.running("shop"), "v1", "v1")
+
+		s.script("shop", "v2", failsAll)
+		time.AfterFunc(20*time.Second, endRequests)
+		defer s.StartClients("shop").Stop()
+		s.expect(5, "apply --yes -f "+s.file("pools:\n"+strings.Replace(shop("min: 2"), "shop:v1", "shop:v2", 1)), "rolled back")
+		s.awaitVersions("v1", "v1")
 	})
 }
 

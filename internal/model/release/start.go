@@ -136,8 +136,16 @@ func (s start) hasHadDroplets() bool { return s.current.NextOrdinal > 0 }
 func (s start) hasOutdated(r *inventory.Rollout) bool {
 	hashes := s.next.Template.Hashes()
 	return slices.ContainsFunc(s.st.PoolDroplets(r.Pool), func(d *inventory.Droplet) bool {
-		return !d.Phase.Leaving() && r.IsOutdated(d, hashes)
+		mayServe := !d.Phase.Leaving() || s.mayReuse(d)
+		return mayServe && r.IsOutdated(d, hashes)
 	})
+}
+
+// mayReuse reports whether a pool that grows again may return a scaled-in droplet to service, beside those of a new template.
+func (s start) mayReuse(d *inventory.Droplet) bool {
+	isScaledIn := d.Phase == inventory.Draining && d.ReasonType == inventory.ReasonSurplus
+	wantsServers := s.next.Desired > 0 && !s.next.Worker
+	return isScaledIn && wantsServers && s.isNewTemplate()
 }
 
 // wakesWithStable reports whether a pool is at zero, and would grow with its stable release.
