@@ -36,18 +36,21 @@ type year struct {
 	database        *database
 	alice, pipeline *laptop
 
+	store             string
 	emptyAccount      map[string][]string
 	copies            []string // the folders with the files of earlier days
 	version, password string   // what the site must run
 }
 
-func newYear(t *testing.T) *year {
+func newYear(t *testing.T, store string) *year {
 	t.Helper()
 	s := newContainerSiteWith(t, func(o *dosim.Options) {
 		o.WithdrawnImages = nil
 		o.LimitedTokens[nextToken] = o.LimitedTokens[launchToken]
 	})
-	y := &year{launchedSite: launchedSite{s.laptop, firstReservedIP, s.ca}, containers: s, version: "v1", password: "first-password"}
+	y := &year{
+		launchedSite: launchedSite{s.laptop, firstReservedIP, s.ca}, containers: s, store: store, version: "v1", password: "first-password",
+	}
 	y.database = startDatabase(t, s.hub, y.password)
 	y.emptyAccount = y.account()
 

@@ -21,8 +21,8 @@ func TestFirstYearOnEtcd(t *testing.T) { liveFirstYear(t, "etcd") }
 // liveFirstYear makes a small team's changes on one cluster, with the manual's commands. Each visitor's request queues a job for a worker.
 // After each step the cluster must be healthy, and no job may be lost.
 func liveFirstYear(t *testing.T, store string) {
-	y := newYear(t)
-	y.launch(store)
+	y := newYear(t, store)
+	y.launch()
 	y.overHTTP(y.turnOnHTTPS)
 	y.step("invite a colleague and a pipeline", y.invite)
 	y.withFailures("deploy a bad release", y.deployBadRelease)
@@ -60,11 +60,11 @@ const firstPoolFile = `pools:
       container: {from: web, command: [/app, consume]}
 `
 
-func (y *year) launch(store string) {
+func (y *year) launch() {
 	y.write("registry.token", registryPassword)
 	y.write("secrets.env", "PASSWORD="+y.password+"\n")
 	y.write("pools.yml", simulatorAddress+fmt.Sprintf(firstPoolFile, y.image("v1")))
-	y.typed("doproxy launch --yes --store " + store + " pools.yml")
+	y.typed("doproxy launch --yes --store " + y.store + " pools.yml")
 	y.keepCopy()
 
 	y.typed("doproxy backup enable " + hubFolder + " --recovery-key shop.key")
@@ -184,7 +184,11 @@ func (y *year) removeColleague() {
 	y.alice.wantExit(8, "doproxy status")
 	y.apply(regexp.MustCompile(`alice: "[^"]+", `).FindString(y.read("pools.yml")), "")
 
-	step("doproxy cluster token revoke", "doproxy cluster rotate-token", "echo "+nextToken+" | doproxy cluster rotate-token")
+	edits := []string{"doproxy cluster rotate-token", "echo " + nextToken + " | doproxy cluster rotate-token"}
+	if y.store == "etcd" {
+		edits = append(edits, "doproxy cluster token revoke --all", "") // as the manual says
+	}
+	step("doproxy cluster token revoke", edits...)
 	y.cloud.RevokeToken(launchToken)
 	y.env = append(y.env, "DIGITALOCEAN_ACCESS_TOKEN="+nextToken)
 
@@ -196,7 +200,7 @@ func (y *year) removeColleague() {
 	y.typed("doproxy client-cert retire --yes")
 
 	y.changePassword("third-password", func() {
-		step("doproxy secret rotate-key", "revoke "+site, "revoke --yes "+site)
+		step("doproxy secret rotate-key", "rotate-key", "rotate-key --yes", "rotate-account", "rotate-account --yes", "revoke", "revoke --yes")
 	})
 }
 
