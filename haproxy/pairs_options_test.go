@@ -232,7 +232,11 @@ var pairOptions = []pairOption{
 		p.equal("the check's host", p.lastCheck().Host, p.HealthHost)
 	}},
 	{"backend.health_as_client", func(p *scenePool) { p.HealthAsClient, p.HTTPSOnly = new(true), true }, func(p *scenePool) {
-		p.equal("the check's scheme", p.lastCheck().Header.Get("X-Forwarded-Proto"), "https")
+		want := "https"
+		if p.RequestHeaders["X-Forwarded-Proto"] == "http" { // the application never sees a client with HTTPS
+			want = ""
+		}
+		p.equal("the check's scheme", p.lastCheck().Header.Get("X-Forwarded-Proto"), want)
 	}},
 	{"backend.health_status", func(p *scenePool) { p.HealthStatus = "418" }, func(p *scenePool) { p.lastCheck() }},
 	{"backend.health_port", func(p *scenePool) { p.HealthPort, p.HealthPath = pairPort(p.t), "/ready" }, func(p *scenePool) {

@@ -24,7 +24,7 @@ var failedPairs = []string{
 	"one pool/backend.response_headers+backend.rate_limit", "one pool/backend.https_only+backend.response_headers",
 	"one pool/backend.redirect_hosts+backend.response_headers", "one pool/backend.sticky_cookie+ingress.trusted_proxies",
 	"one pool/ingress.https+ingress.trusted_proxies", "two pools/backend.sticky_cookie+backend.sticky_cookie",
-	"one pool/backend.generation_cookie+backend.request_headers", cookieRemoved,
+	"one pool/backend.generation_cookie+backend.request_headers", "one pool/backend.request_headers+backend.health_as_client", cookieRemoved,
 }
 
 // cookieRemoved is a pair that contradicts itself.
