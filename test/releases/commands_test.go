@@ -94,7 +94,9 @@ func TestImportOperationNamesEachRejection(t *testing.T) {
 func TestRepeatedImportWaitsAgain(t *testing.T) {
 	run(t, shop("min: 1"), func(s site) {
 		server := s.CreateServer("other", "is-other")
-		setBehaviour := func(b dosim.Behaviour) { s.check(s.Cloud.SetBehaviour(s.Context(), dosim.Selector{Tag: "is-other"}, b)) }
+		setBehaviour := func(b dosim.Behaviour) {
+			s.check(s.Cloud.SetBehaviour(s.Context(), dosim.Selector{Tag: "is-other"}, b))
+		}
 		setBehaviour(dosim.Behaviour{NoApp: true})
 		command := "droplet import --pool web --yes --timeout 30s " + s.file(fmt.Sprintln(server.ID))
 		s.expect(7, command)

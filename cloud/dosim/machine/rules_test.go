@@ -173,7 +173,9 @@ func sendUntilTimeout(t *testing.T, conn net.Conn) {
 	}
 	const milliseconds = 500
 	var optionErr error
-	err = socket.Control(func(fd uintptr) { optionErr = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, milliseconds) })
+	err = socket.Control(func(fd uintptr) {
+		optionErr = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, milliseconds)
+	})
 	if err := errors.Join(err, optionErr); err != nil {
 		t.Fatal(err)
 	}
