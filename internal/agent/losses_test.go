@@ -9,6 +9,7 @@ import (
 	"github.com/digitalocean/godo"
 
 	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/test/agenttest"
 )
 
@@ -66,6 +67,7 @@ func TestPinnedIP(t *testing.T) {
 // TestNoStandby: with as many reserved IPs as load balancers, none can fail over.
 func TestNoStandby(t *testing.T) {
 	agenttest.Run(t, agenttest.Options{Nodes: 2, ReservedIP: true}, func(c *agenttest.Cluster) {
+		c.Doproxy("scale", "web=1")
 		time.Sleep(time.Minute)
 		c.Doproxy("verify")
 		second, _, err := c.API.ReservedIPs.Create(c.Context(), &godo.ReservedIPCreateRequest{Region: "nyc3"})
@@ -75,6 +77,7 @@ func TestNoStandby(t *testing.T) {
 		c.Doproxy("apply", "-f", writeFile(t, fmt.Sprintf("ingress: {reserved_ips: [%s, %s]}", c.ReservedIP, second.IP)))
 		lost := fmt.Sprintf("reserved IP %s has no failover: no load balancer is free", c.ReservedIP)
 		awaitStatus(c, "ingress.no_failover: "+lost)
+		awaitStatus(c, "problem: warning ingress.no_failover -: "+prose.Sentences("clients are served", lost))
 		if out, _, exit := c.Try("verify"); exit != cli.ExitDiffers || !strings.Contains(out, lost) {
 			t.Errorf("verify: exit code %d\n%s", exit, out)
 		}

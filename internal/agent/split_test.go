@@ -137,7 +137,7 @@ func TestIncidentOfRolledBackShift(t *testing.T) {
 		c.Try("traffic", "blue", "green=100")
 		clients.Stop()
 		time.Sleep(time.Minute)
-		c.expectVerdict("warning", "traffic.reverted blue")
+		c.expectVerdict("warning", "traffic.reverted blue: clients are sent to blue 100% again. The shift was rolled back: ")
 		c.expectAction("traffic.reverted traffic.reverted/blue")
 		c.Skip(time.Hour)
 		time.Sleep(3 * time.Minute)

@@ -80,6 +80,7 @@ var haproxyTypes = []Entry{
 		Type: BackendReverted, Kind: Condition, Severity: Warning,
 		Meaning: "A backend change failed on the first node and was rolled back.",
 		Fix:     "Correct the backend and apply it again.",
+		Paging:  Paging{AddsImpact: true},
 		Guide:   Guide{Links: []Link{ToRouting}},
 	},
 	{

@@ -86,6 +86,7 @@ var ingressTypes = []Entry{
 		Type: IngressNoFailover, Kind: Condition, Severity: Warning,
 		Meaning: "A condition and a difference: a reserved IP would not fail over.",
 		Fix:     "Add it to ingress.reserved_ips, or add load balancers.",
+		Paging:  Paging{AddsImpact: true},
 		Traits:  FailsVerify,
 		Guide:   Guide{Links: []Link{ToAddresses}},
 	},

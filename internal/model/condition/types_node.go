@@ -37,6 +37,7 @@ var nodeTypes = []Entry{
 		Type: NodeAbsent, Kind: Condition, Severity: Warning,
 		Meaning: "A rolling restart stopped because a node did not recover.",
 		Fix:     "See journalctl -u doproxy there.",
+		Paging:  Paging{AddsImpact: true},
 		Guide:   Guide{Links: []Link{ToNodes}},
 	},
 	{
@@ -169,6 +170,7 @@ var nodeTypes = []Entry{
 		Type: LoadBalancerBlocked, Kind: Condition, Severity: Warning,
 		Meaning: "Load balancers cannot be added or removed.",
 		Fix:     "Correct the cause in the message.",
+		Paging:  Paging{AddsImpact: true},
 		Guide:   Guide{Links: []Link{ToNodes}},
 	},
 	{
@@ -181,15 +183,17 @@ var nodeTypes = []Entry{
 		Type: LoadBalancerKept, Kind: Condition, Severity: Warning,
 		Meaning: "A load balancer's droplet is not a working member of the cluster, but is not deleted, for example because it may still " +
 			"serve clients.",
-		Fix:   "Repair or delete it.",
-		Guide: Guide{Links: []Link{ToNodes}},
+		Fix:    "Repair or delete it.",
+		Paging: Paging{AddsImpact: true},
+		Guide:  Guide{Links: []Link{ToNodes}},
 	},
 	{
 		Type: LoadBalancerStuck, Kind: Condition, Severity: Warning,
 		Meaning: "The removal of a load balancer makes no progress, and its droplet is still billed. The leader keeps trying. " +
 			"Repairs continue, but planned replacements wait.",
-		Fix:   "Correct the cause in the message.",
-		Guide: Guide{Links: []Link{ToNodes}},
+		Fix:    "Correct the cause in the message.",
+		Paging: Paging{AddsImpact: true},
+		Guide:  Guide{Links: []Link{ToNodes}},
 	},
 
 	{Type: inventory.EventAgentRestarted, Kind: Event, Meaning: "An agent restart is requested."},

@@ -9,12 +9,12 @@ import (
 // RollbackRequested is the reason of a rollback that an operator requested.
 const RollbackRequested = "by request"
 
-// DescribeFailedShift says why a shift failed, and where its traffic is.
+// DescribeFailedShift says where the requests of a failed shift go, and why it failed.
 func DescribeFailedShift(s *inventory.Shift) string {
 	if s.IsRollbackBlocked() {
-		return fmt.Sprintf("the shift failed, and traffic stays with %s: %s", s.Weights, s.RollbackReason)
+		return fmt.Sprintf("clients are still sent to %s. The shift failed, and was not rolled back: %s", s.Weights, s.RollbackReason)
 	}
-	return fmt.Sprintf("traffic was rolled back to %s: %s", s.Weights, s.RollbackReason)
+	return fmt.Sprintf("clients are sent to %s again. The shift was rolled back: %s", s.Weights, s.RollbackReason)
 }
 
 // IsShiftPaused reports whether a pause keeps the pool's shift from advancing. It can still be rolled back.
