@@ -12,9 +12,15 @@ import (
 
 // rollOutImage starts a rollout in the pool of outageOfRegion, and gives some droplets its generation.
 func rollOutImage(in Input, image string, droplets ...int) {
+	template := in.State.Pools.Get("web").Template
+	template.Image = image
+	rollOutTemplate(in, template, droplets...)
+}
+
+func rollOutTemplate(in Input, template inventory.Template, droplets ...int) {
 	in.State.Pools.Get("web").Created = noon.Add(-time.Hour)
 	next := *in.State.Pools.Get("web")
-	next.Template.Image = image
+	next.Template = template
 	start := release.Begin(in.State, release.Intent{Pool: &next}, noon.Add(-time.Minute))
 	in.State.Pools.Set("web", start.Pool)
 	in.State.Rollouts.Set("web", start.Rollout)
@@ -113,5 +119,52 @@ func TestRecoveryByAWrongClockExpiresNoBoot(t *testing.T) {
 
 	if got := story(Plan(in)); strings.Contains(got, "web-0 deleting") {
 		t.Errorf("got the plan %q, want web-0 to keep booting", got)
+	}
+}
+
+// TestOneRegionRemainsForTheFix: the release has crashed in one region after the other. With an outage in each, no droplet could be created.
+func TestOneRegionRemainsForTheFix(t *testing.T) {
+	first := inventory.RegionOutage{Region: "fra1", Since: noon.Add(-time.Hour), Count: 1}
+	second := inventory.RegionOutage{Region: "ams3", Since: noon.Add(-time.Minute), Count: 1}
+	for name, outages := range map[string][]inventory.RegionOutage{
+		"no second outage begins": {first},
+		"the later outage ends":   {second, first},
+	} {
+		t.Run(name, func(t *testing.T) {
+			in := outageOfRegion()
+			inRegion(in, 1, 1)
+			inRegion(in, 2, 1)
+			loseDroplets(in, 3, 4, 5)
+			in.State.Pools.Get("web").Outages = outages
+			rollOutImage(in, "fixed")
+
+			d := Plan(in)
+			if got, want := outageOutcome(d), "+2 far - healing web, region.outage web fra1"; got != want {
+				t.Errorf("got %q, want %q: %s", got, want, story(d))
+			}
+			if got, want := images(d), "web-6 web-7 from fixed"; got != want {
+				t.Errorf("got the creates %q, want %q", got, want)
+			}
+		})
+	}
+}
+
+// TestReleaseLeavesAFailedRegion: the pool lacks stable droplets, but only the new release has a region that works.
+func TestReleaseLeavesAFailedRegion(t *testing.T) {
+	in := outageOfRegion()
+	pool := in.State.Pools.Get("web")
+	next := pool.Template
+	next.Image = "fixed"
+	pool.Template.Variants = pool.Template.Variants[:1]
+	for i := range 6 {
+		inRegion(in, i, 0)
+		loseDroplets(in, i)
+	}
+	pool.Desired = 9
+	pool.Outages = []inventory.RegionOutage{{Region: "fra1", Since: noon.Add(-time.Hour), Count: 1}}
+	rollOutTemplate(in, next)
+
+	if d := Plan(in); !strings.HasSuffix(images(d), "from fixed") {
+		t.Errorf("got the creates %q, want some from fixed: %s", images(d), story(d))
 	}
 }

@@ -404,7 +404,7 @@ func TestOutageForecast(t *testing.T) {
 
 // newRegionalWorld is a world whose pool may have droplets in two regions. Whatever happens, none is created in a region of
 // which an outage is on record, and none there leaves, unless a request says so or the cloud does not have it.
-// A pool in which no droplet works may give up one at a time, to make room under a limit.
+// A pool in which no droplet works may give up one at a time, to make room under a limit. If both regions have an outage, one may end.
 func newRegionalWorld(t *rapid.T, size int) *world {
 	w := newWorld(t)
 	w.prices, w.vcpus = mixedSizes.Prices, mixedSizes.VCPUs
@@ -414,8 +414,14 @@ func newRegionalWorld(t *rapid.T, size int) *world {
 	w.scale("web", size)
 	w.watch = func(in Input, d Decision) {
 		pool := in.State.Pools.Get("web")
+		outages := pool.Outages
 		isOut := func(region string) bool {
-			return slices.ContainsFunc(pool.Outages, func(o inventory.RegionOutage) bool { return o.Region == region && o.BackSince.IsZero() })
+			return slices.ContainsFunc(outages, func(o inventory.RegionOutage) bool {
+				return o.Region == region && o.BackSince.IsZero() && o.EndedAt.IsZero()
+			})
+		}
+		if isOut("fra1") && isOut("ams3") {
+			outages = outagesAfter(d, pool)
 		}
 		mayMakeRoom := !slices.ContainsFunc(in.State.PoolDroplets("web"), func(d *inventory.Droplet) bool {
 			return d.Phase == inventory.Serving && 2*in.State.CountDown(d) <= in.State.Nodes.Len()
@@ -444,6 +450,17 @@ func newRegionalWorld(t *rapid.T, size int) *world {
 		}
 	}
 	return w
+}
+
+func outagesAfter(d Decision, pool *inventory.Pool) []inventory.RegionOutage {
+	for _, g := range d.Groups {
+		for _, write := range g.Writes {
+			if write.Pool != nil && write.Pool.Name == pool.Name {
+				pool = write.Pool
+			}
+		}
+	}
+	return pool.Outages
 }
 
 // waitForRegions lets so much time pass without faults that each region is used again.

@@ -1,6 +1,8 @@
 package capacity
 
 import (
+	"slices"
+
 	"github.com/doproxy/doproxy/fleet/internal/draft"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory/scalein"
@@ -17,10 +19,17 @@ func (demand Demand) nextGeneration(p *draft.Pool) (generation int64, isOpen boo
 		return latest, !isReleaseStopped(p)
 	}
 	isTried := p.CountLatest(nil)-countStrandedLatest(p) >= demand.target.MaxLatest
-	if isTried || demand.lacksStable(p) && !isInBackoff(p, p.Fallback().Number) {
+	if isTried || demand.lacksStable(p) && canCreateStable(p) {
 		return p.Fallback().Number, !isInBackoff(p, p.Fallback().Number)
 	}
 	return latest, !isInBackoff(p, latest)
+}
+
+// canCreateStable reports whether the stable generation is out of backoff, and has a region without an outage.
+func canCreateStable(p *draft.Pool) bool {
+	stable := p.Fallback()
+	isUsable := func(region string) bool { return !p.IsRegionDown(region) }
+	return !isInBackoff(p, stable.Number) && slices.ContainsFunc(stable.Template.Regions(), isUsable)
 }
 
 // lacksStable reports whether the pool is short of droplets, not counting those on trial or being healed.

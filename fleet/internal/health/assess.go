@@ -16,9 +16,8 @@ import (
 // Assess returns a pool's health, and proposes updates to its downtimes and outages.
 func Assess(pool *draft.Pool) (Status, *draft.Proposal) {
 	p := pool.Propose()
-	status := updateDowntime(p)
-	updateOutages(p)
-	return status, p
+	updateOutages(p) // first, so that the droplets of a region whose outage ends count toward panic mode
+	return updateDowntime(p), p
 }
 
 // isOfFailedRelease reports whether a droplet is of a failed generation, and would be replaced by one of the stable generation.

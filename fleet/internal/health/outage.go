@@ -88,6 +88,9 @@ func updateOutage(p *draft.Proposal, o *inventory.RegionOutage) (stays bool) {
 	case health.IsDownByRelease(!o.BackSince.IsZero()):
 		o.EndedAt, o.InterruptedAt = p.View.Now, time.Time{}
 		p.AddEvent(condition.RegionRecovered, o.Region+" is used again: its droplets run a release that works in no region, and are replaced")
+	case health.IsStillDown() && observe.FailedLast(p.Stored(), o.Region): // a fixed release needs a region to start in
+		o.EndedAt = p.View.Now
+		p.AddEvent(condition.RegionRecovered, o.Region+" is used again: the pool is down in every region, so its application is the likely cause")
 	case health.IsStillDown():
 		if !o.BackSince.IsZero() {
 			interruptRecovery(p, o)

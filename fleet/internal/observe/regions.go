@@ -125,6 +125,28 @@ func CanFailOver(pool *inventory.Pool, region string) bool {
 	return len(regions) > 1 && slices.Contains(regions, region) && !pool.Healing.WithDefaults().IsOff
 }
 
+// ongoingOutage returns the outage of a region that has not come back, or nil.
+func ongoingOutage(pool *inventory.Pool, region string) *inventory.RegionOutage {
+	if o := pool.Outage(region); o != nil && o.BackSince.IsZero() {
+		return o
+	}
+	return nil
+}
+
+// FailedLast reports whether all regions of a pool have an ongoing outage, and this region's is the latest.
+func FailedLast(pool *inventory.Pool, region string) bool {
+	var outages []*inventory.RegionOutage
+	for _, r := range pool.Template.Regions() {
+		o := ongoingOutage(pool, r)
+		if o == nil {
+			return false
+		}
+		outages = append(outages, o)
+	}
+	latest := slices.MaxFunc(outages, func(a, b *inventory.RegionOutage) int { return a.Since.Compare(b.Since) })
+	return latest.Region == region
+}
+
 // surveyRegions finds the unreachable regions. All pools count: if only one is down in a region, its application is the cause.
 func (v surveyor) surveyRegions(pools []*Pool) {
 	if !slices.ContainsFunc(pools, func(p *Pool) bool { return len(p.Record.Outages) > 0 || len(p.Record.Template.Regions()) > 1 }) {
@@ -172,8 +194,11 @@ func findUnreachable(pool *Pool) (unreachable []string, elsewhere Elsewhere) {
 			down += h.down
 		}
 	}
+	isAnyLeft := slices.ContainsFunc(regions, func(region string) bool {
+		return !slices.Contains(unreachable, region) && ongoingOutage(pool.Record, region) == nil
+	})
 	switch {
-	case !hasOutage || len(unreachable) == len(regions) || down > up:
+	case !hasOutage || !isAnyLeft || down > up:
 		return nil, ElsewhereDown
 	case up == 0:
 		return unreachable, ElsewhereUnknown
