@@ -119,18 +119,24 @@ func (m *migrations) attend() {
 // check verifies that, unless the operator decides otherwise, a release command runs at most once, alone, and before its application.
 func (m *migrations) check(*inventory.State) {
 	w, runs := m.w, m.w.ReleaseRuns()
-	repeats, active, unmigrated := 0, 0, 0
-	for i, run := range runs {
-		if slices.ContainsFunc(runs[:i], func(earlier dosim.ReleaseRun) bool { return earlier.Image == run.Image }) {
-			repeats++
-		}
+	active, unmigrated := 0, 0
+	for _, run := range runs {
 		if run.Ended.IsZero() {
 			active++
 		}
 	}
-	if repeats > m.retries || active > 1 {
-		w.failf("%d release commands were repeated after %d retries, and %d are running: %v", repeats, m.retries, active, runs)
+
+	// A plain `rollout resume` retries a command that has failed, but none that has succeeded or whose outcome is unknown.
+	repeats, afterFailure := countRepeats(runs)
+	resumed := min(afterFailure, w.resumes)
+	if resumed > 0 {
+		w.reached[FailedCommandResumed] = true
 	}
+	if repeats > m.retries+resumed || active > 1 {
+		w.failf("%d release commands were repeated after %d retries and %d resumes, and %d are running: %v",
+			repeats, m.retries, w.resumes, active, runs)
+	}
+
 	for _, image := range m.images {
 		hasSucceeded := func(run dosim.ReleaseRun) bool { return run.Image == image && run.State == "succeeded" }
 		isStarted := func(d dosim.DropletView) bool { return d.Container == "running" && strings.Contains(d.UserData, image) }
@@ -140,4 +146,19 @@ func (m *migrations) check(*inventory.State) {
 			}
 		}
 	}
+}
+
+// countRepeats returns how many runs were not the first of their image, and how many of those followed a failed run.
+func countRepeats(runs []dosim.ReleaseRun) (repeats, afterFailure int) {
+	previous := map[string]dosim.ReleaseRun{}
+	for _, run := range runs {
+		if earlier, ok := previous[run.Image]; ok {
+			repeats++
+			if earlier.State == "failed" {
+				afterFailure++
+			}
+		}
+		previous[run.Image] = run
+	}
+	return repeats, afterFailure
 }

@@ -80,6 +80,9 @@ func (w *world) try(args ...string) bool {
 	if args[0] == "rollout" || args[0] == "rebalance" {
 		w.allowReplacement(args...)
 	}
+	if slices.Equal(args, []string{"rollout", "resume", pool, "--no-wait"}) {
+		w.locked(func() { w.resumes++ })
+	}
 	w.isRequesting.Store(true)
 	defer w.isRequesting.Store(false)
 	_, errs, exit := w.Try(append(args, "--timeout", "20s")...)

@@ -139,6 +139,8 @@ type world struct {
 	hasThrottled bool
 	// restored is when the store last got an older copy.
 	restored time.Time
+	// resumes counts the requests to resume the first pool's rollout that say nothing about its release command.
+	resumes int
 	// hasRestoredFile is true once the operator has run `doproxy restore`.
 	hasRestoredFile bool
 	// allLost is when the store and all load balancers were last lost together.

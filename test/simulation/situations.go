@@ -25,6 +25,7 @@ const (
 	SlowReturn            Situation = "a slow HAProxy needs a droplet that returns from draining"
 	CreateAfterRestore    Situation = "a create takes effect after a restore has erased its record"
 	DeleteOfRunner        Situation = "a delete aborts a release command"
+	FailedCommandResumed  Situation = "a plain resume retries a failed release command"
 	KeptRestored          Situation = "a rollback restores a kept droplet"
 	GroupRolledBack       Situation = "a linked pool rolls back its source"
 	OutageAwaited         Situation = "a rollout waits for a shared outage"
