@@ -111,6 +111,9 @@ func (w *world) poolFile(name string, change func(*inventory.PoolSpec)) string {
 	w.must(err)
 	var spec inventory.PoolSpec
 	w.must(json.Unmarshal(stored, &spec))
+	if c := spec.Template.Container; c != nil && c.From != "" { // an export also omits what the source's next release would outdate
+		c.Image, c.Digest, c.Env, c.Secrets, c.Registry = "", "", nil, nil, nil
+	}
 	change(&spec)
 	w.allowReplacement(name)
 	text, err := config.FormatDocument([]config.Pool{{PoolSpec: spec}}, nil, "")
