@@ -1,6 +1,7 @@
 package releases_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -69,4 +70,35 @@ func TestPausedPoolKeepsCanaryThatFails(t *testing.T) {
 			t.Errorf("got generation %d, want 2", got)
 		}
 	})
+}
+
+//test:tier full (slow)
+func TestResumeJudgesFailedReleaseAgain(t *testing.T) {
+	const canary = "min: 2, rollout: {canary: {duration: 30s}}"
+	for name, tc := range map[string]struct {
+		keys string
+		flaw dosim.Behaviour
+	}{
+		"slow canary":            {canary, dosim.Behaviour{Slow: dosim.Duration(200 * time.Millisecond)}},
+		"canary with few errors": {canary, dosim.Behaviour{ErrorRate: 0.1}},
+		"no canary":              {"min: 2", failsAll},
+	} {
+		t.Run(name, func(t *testing.T) {
+			pool := shop(tc.keys)
+			run(t, strings.Replace(pool, "is-shop", "is-shop, database", 1), func(s site) {
+				defer s.StartClients("shop").Stop()
+				s.script("shop", "v2", tc.flaw)
+				// A rollback would restore the removed tag, so the rollout pauses instead.
+				s.expect(0, "apply --no-wait -f "+s.file("pools:\n"+pool))
+				s.expect(4, "deploy shop shop:v2", "doproxy rollout resume shop")
+				time.Sleep(time.Second)
+				s.expect(4, "rollout resume shop", "the release failed")
+				time.Sleep(time.Second)
+
+				s.script("shop", "v2", works)
+				s.expect(0, "rollout resume shop")
+				s.wantList("serving", s.serving(), "v2", "v2")
+			})
+		})
+	}
 }
