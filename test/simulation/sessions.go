@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/test/agenttest"
 )
 
@@ -16,7 +17,13 @@ const (
 
 // requestLong has a client wait for an answer. It gets one, unless the droplet dies: doproxy deletes none that still has a client,
 // but at the end of its drain.
-func (w *world) requestLong(entry *agenttest.Node, p *poolModel) {
+func (w *world) requestLong(entry *agenttest.Node, p *poolModel, turn int) {
+	// At a fixed distance, round robin can send all long requests to a canary, which then looks slower than the other droplets.
+	if release.IsAnalyzed(w.LastState().Rollouts.Get(p.name)) {
+		turns := numberedStream(w.seed, turn).IntN(longEvery)
+		time.Sleep(time.Duration(turns) * requestEvery)
+	}
+
 	member := w.LastState().Members.Get(entry.Name)
 	isDrained := member != nil && !member.Drained.IsZero() // its new clients go elsewhere, so that its sessions end
 	if isDrained || w.canServe(entry, p) == 0 {

@@ -52,7 +52,7 @@ func (w *world) watch() (stop func()) {
 					continue
 				}
 				if n%longEvery == 0 && entry != nil {
-					waiting.Go(func() { w.requestLong(entry, p) })
+					waiting.Go(func() { w.requestLong(entry, p, n) })
 				}
 				err := w.Request(entry, p.name)
 				w.noteForeignDeletes()
