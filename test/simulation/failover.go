@@ -120,11 +120,15 @@ func (w *world) canFailOver() bool {
 	if w.hasThrottled && state.Report != nil && slices.ContainsFunc(state.Report.Conditions, isThrottled) {
 		return false
 	}
-	hasSuccessor := false
+	hasSuccessor, hasCaller := false, false
 	for _, n := range w.CurrentNodes() {
 		_, isRefusing := w.refusing[n]
-		if isOff := n == w.outage.node && w.outage.isOff; isRefusing || !isOff && now.Before(w.away.end(n)) {
+		isOff := n == w.outage.node && w.outage.isOff
+		if isRefusing || !isOff && now.Before(w.away.end(n)) {
 			return false
+		}
+		if !isOff && !now.Before(w.noAPI.end(n)) {
+			hasCaller = true
 		}
 		if m := state.Members.Get(n.Name); n != w.outage.node && m != nil && m.Drained.IsZero() {
 			hasSuccessor = hasSuccessor || slices.ContainsFunc(w.records(state), func(d *inventory.Droplet) bool {
@@ -134,6 +138,6 @@ func (w *world) canFailOver() bool {
 		}
 	}
 	faults, err := w.Cloud.Faults(w.Context())
-	return hasSuccessor && err == nil &&
+	return hasSuccessor && hasCaller && err == nil &&
 		!slices.ContainsFunc(faults, func(f dosim.Fault) bool { return !strings.HasPrefix(f.Path, "/v2/droplets") })
 }

@@ -17,8 +17,8 @@ const handoverLimit = time.Minute
 // networks models load balancers that lose a part of their networks. w.mu guards its fields.
 type networks struct {
 	w *world
-	// noInternet, noAPI and closed are when nodes lack the public network, lack the API, and are closed to some or all peers.
-	noInternet, noAPI, closed periods[*agenttest.Node]
+	// noInternet and closed are when nodes lack the public network, and are closed to some or all peers.
+	noInternet, closed periods[*agenttest.Node]
 	// troubled is when each node last had a fault that may move its traffic.
 	troubled map[string]time.Time
 	// assigned is when the reserved IP last got a holder, and replaceable since when a leader without the API could have handed over.
@@ -29,7 +29,7 @@ type networks struct {
 
 func startNetworks(w *world, _ *rand.Rand) hooks {
 	n := &networks{
-		w: w, noInternet: periods[*agenttest.Node]{}, noAPI: periods[*agenttest.Node]{}, closed: periods[*agenttest.Node]{},
+		w: w, noInternet: periods[*agenttest.Node]{}, closed: periods[*agenttest.Node]{},
 		troubled: map[string]time.Time{}, replaceable: time.Now(),
 	}
 	return hooks{
@@ -76,7 +76,7 @@ func (n *networks) isAny(faults ...periods[*agenttest.Node]) (found bool) {
 
 func (n *networks) cutPublic(w *world) (string, func()) {
 	node, d := n.victim(), 20*time.Second+w.span()
-	if w.isAnyOff || n.isAny(n.noAPI) {
+	if w.isAnyOff || n.isAny(w.noAPI) {
 		return "", nil
 	}
 	return fmt.Sprintf("%s loses its public network for %s", node.Name, d), func() {
@@ -104,10 +104,10 @@ func (n *networks) cutPrivate(w *world) (string, func()) {
 
 func (n *networks) cutAPI(w *world) (string, func()) {
 	node, d := n.victim(), 20*time.Second+w.span()
-	if n.isAny(n.noAPI, n.noInternet) {
+	if n.isAny(w.noAPI, n.noInternet) {
 		return "", nil
 	}
-	return fmt.Sprintf("%s loses DigitalOcean's API for %s", node.Name, d), func() { n.during(n.noAPI, node, d, node.CutAPI) }
+	return fmt.Sprintf("%s loses DigitalOcean's API for %s", node.Name, d), func() { n.during(w.noAPI, node, d, node.CutAPI) }
 }
 
 // cutDirection affects only probes. The store is a model, which the nodes do not reach through each other.
@@ -124,14 +124,14 @@ func (n *networks) cutDirection(w *world) (string, func()) {
 // freezeAgent takes from an agent all that it talks to, and gives it back with its old state. Its timers cannot be stopped.
 func (n *networks) freezeAgent(w *world) (string, func()) {
 	node, d := n.victim(), w.span()
-	if !node.IsRunning() || n.isAny(n.noAPI, n.noInternet) {
+	if !node.IsRunning() || n.isAny(w.noAPI, n.noInternet) {
 		return "", nil
 	}
 	store := node.Store
 	return fmt.Sprintf("the agent of %s freezes for %s", node.Name, d), func() {
 		w.isAway(node, d)
 		store.Partition()
-		n.during(n.noAPI, node, d, node.CutAPI)
+		n.during(w.noAPI, node, d, node.CutAPI)
 		w.endAfter(d, "the agent of "+node.Name+" continues", store.Heal)
 	}
 }
@@ -159,7 +159,7 @@ func hadLately(faults periods[*agenttest.Node], node *agenttest.Node) bool {
 
 // mayLookCutOff reports whether the rules may find a node cut off from the internet. w.mu is held.
 func (n *networks) mayLookCutOff(node *agenttest.Node) bool {
-	return hadLately(n.noInternet, node) || hadLately(n.noAPI, node) && hadLately(n.closed, node)
+	return hadLately(n.noInternet, node) || hadLately(n.w.noAPI, node) && hadLately(n.closed, node)
 }
 
 // isTroubled reports whether a node has a fault that may move its traffic. w.mu is held.
@@ -220,7 +220,7 @@ func (n *networks) checkMove(state *inventory.State) {
 func (n *networks) checkHandover(state *inventory.State) {
 	w, now := n.w, time.Now()
 	leader := w.Node(state.Leader.Name)
-	lacksAPI := n.noAPI[leader].faults+n.noInternet[leader].faults > 0
+	lacksAPI := w.noAPI[leader].faults+n.noInternet[leader].faults > 0
 	isAble := func(other *agenttest.Node) bool {
 		report := state.Nodes.Get(other.Name)
 		return other != leader && report != nil && !report.Uplink.HasHandedOver && !hadLately(w.away, other)

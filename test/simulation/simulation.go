@@ -43,7 +43,7 @@ func Run(t *testing.T, o Options) map[Situation]bool {
 		names: map[string]int{}, leaving: map[string]time.Time{}, deleted: map[string]time.Time{}, cuts: periods[link]{},
 		created: map[int]time.Time{}, existed: map[int]time.Time{}, repeats: map[int]repeats{}, addressed: map[string]time.Time{},
 		slowest: map[*agenttest.Node]time.Duration{}, served: map[string]bool{}, left: map[string]time.Time{},
-		away: periods[*agenttest.Node]{}, refusing: map[*agenttest.Node]time.Time{},
+		away: periods[*agenttest.Node]{}, noAPI: periods[*agenttest.Node]{}, refusing: map[*agenttest.Node]time.Time{},
 		delays: map[*agenttest.Node]time.Duration{}, frozen: map[*agenttest.Node]period{}, reached: map[Situation]bool{},
 		sickened: map[int]time.Time{}, foreignDeletes: map[int]time.Time{}, inRotation: map[string]time.Time{},
 		failing: map[int]bool{},
@@ -162,6 +162,8 @@ type world struct {
 	// away is when the cluster does not hear of a node, and cuts when load balancers do not reach droplets.
 	away periods[*agenttest.Node]
 	cuts periods[link]
+	// noAPI is when a node does not reach DigitalOcean's API.
+	noAPI periods[*agenttest.Node]
 	// clocks are the nodes whose clocks were set.
 	clocks map[*agenttest.Node]bool
 	// refusing is since when HAProxies refuse changes.
