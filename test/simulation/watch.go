@@ -136,11 +136,15 @@ func (w *world) lookAtCloud() {
 func (w *world) lacksQuorum(droplet string) bool {
 	reporting, checking := 0, 0
 	for _, n := range w.CurrentNodes() {
-		if _, isRefusing := w.refusing[n]; time.Now().After(w.away.end(n)) {
+		_, isRefusing := w.refusing[n]
+		canCheck := !isRefusing && n != w.outage.node && time.Now().After(w.cuts.end(link{n, droplet}))
+		switch {
+		case !n.IsRunning():
+		case !canCheck: // even if it is away, some of its reports may arrive
 			reporting++
-			if !isRefusing && n != w.outage.node && time.Now().After(w.cuts.end(link{n, droplet})) {
-				checking++
-			}
+		case time.Now().After(w.away.end(n)):
+			reporting++
+			checking++
 		}
 	}
 	return 2*checking <= reporting
