@@ -168,12 +168,14 @@ func (n *networks) isTroubled(state *inventory.State, node *agenttest.Node) bool
 	_, isRefusing := w.refusing[node]
 	isOut := member == nil || !member.Drained.IsZero() || state.Nodes.Get(node.Name) == nil || hadLately(w.away, node)
 	hasBadHAProxy := isRefusing || w.delays[node] > 0 || !node.HAProxy.IsRunning()
+	// Certificates last only minutes here, so they have expired by a wrong clock.
+	mayLackCertificates := w.clocks[node] && state.SiteCertificates.Len() > 0
 	for l := range w.cuts {
 		if l.node == node && time.Now().Before(w.cuts.end(l)) {
 			return true
 		}
 	}
-	return isOut || hasBadHAProxy || node == w.outage.node || n.mayLookCutOff(node)
+	return isOut || hasBadHAProxy || mayLackCertificates || node == w.outage.node || n.mayLookCutOff(node)
 }
 
 // wasJustDrained finds the drain of a restart that is so quick that it falls between two checks.
