@@ -119,7 +119,7 @@ func (m *migrations) attend() {
 // check verifies that, unless the operator decides otherwise, a release command runs at most once, alone, and before its application.
 func (m *migrations) check(*inventory.State) {
 	w, runs := m.w, m.w.ReleaseRuns()
-	active, unmigrated := 0, 0
+	active := 0
 	for _, run := range runs {
 		if run.Ended.IsZero() {
 			active++
@@ -137,6 +137,7 @@ func (m *migrations) check(*inventory.State) {
 			repeats, m.retries, w.resumes, active, runs)
 	}
 
+	unmigrated := 0
 	for _, image := range m.images {
 		hasSucceeded := func(run dosim.ReleaseRun) bool { return run.Image == image && run.State == "succeeded" }
 		isStarted := func(d dosim.DropletView) bool { return d.Container == "running" && strings.Contains(d.UserData, image) }

@@ -120,11 +120,12 @@ func (w *world) canFailOver() bool {
 	if w.hasThrottled && state.Report != nil && slices.ContainsFunc(state.Report.Conditions, isThrottled) {
 		return false
 	}
-	hasSuccessor, hasCaller := false, false
+	hasSuccessor := false
+	hasCaller := false // some node can call DigitalOcean
 	for _, n := range w.CurrentNodes() {
 		_, isRefusing := w.refusing[n]
 		isOff := n == w.outage.node && w.outage.isOff
-		if isRefusing || !isOff && now.Before(w.away.end(n)) {
+		if isRefusing || (!isOff && now.Before(w.away.end(n))) {
 			return false
 		}
 		if !isOff && !now.Before(w.noAPI.end(n)) {
@@ -137,7 +138,10 @@ func (w *world) canFailOver() bool {
 			})
 		}
 	}
+	if !hasSuccessor || !hasCaller {
+		return false
+	}
+
 	faults, err := w.Cloud.Faults(w.Context())
-	return hasSuccessor && hasCaller && err == nil &&
-		!slices.ContainsFunc(faults, func(f dosim.Fault) bool { return !strings.HasPrefix(f.Path, "/v2/droplets") })
+	return err == nil && !slices.ContainsFunc(faults, func(f dosim.Fault) bool { return !strings.HasPrefix(f.Path, "/v2/droplets") })
 }

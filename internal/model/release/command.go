@@ -28,7 +28,7 @@ func Resume(st *inventory.State, p *inventory.Pool, now time.Time) *inventory.Ro
 	if state.HasEnded() {
 		return ResumeReplacements(&next)
 	}
-	if state == Inconclusive || state == Failed { // the same requests would lead to the same verdict
+	if state == Inconclusive || state == Failed { // the same requests would cause the same verdict
 		next.Analysis = nil
 		next.History = nil
 	}
