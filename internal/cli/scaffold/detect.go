@@ -65,6 +65,7 @@ func (a *App) Detect(folder fs.FS) (warnings []string) {
 		a.choosePort(image)
 		a.chooseHealthPath(image)
 		a.chooseHosts()
+		a.warnOfSyncWorkers(image)
 	}
 	a.planPools(image)
 

@@ -109,6 +109,14 @@ func (im *image) argumentsFor(entrypoint []string, c manifest.Command) (args []s
 	return whole, isWrapper
 }
 
+// commandLine returns all that the image runs for a command, as a text to search in.
+func (im *image) commandLine(c manifest.Command) string {
+	if c.IsEmpty() {
+		return im.defaultCommand().Line()
+	}
+	return strings.Join(c.After(im.entrypointOf(c)), " ")
+}
+
 // defaultCommand returns all that the image runs if it gets no command.
 func (im *image) defaultCommand() manifest.Command {
 	c := manifest.Command{Entrypoint: im.entrypoint, Args: im.command}

@@ -13,11 +13,7 @@ var scriptRunner = regexp.MustCompile(`(?:^|[\s/])(npm|npx|pnpm|yarn)(?:\s|$)`)
 
 // chooseStopSignal returns a process's signal, or SIGTERM if that one would not reach the application.
 func (a *App) chooseStopSignal(image *image, p manifest.Process) string {
-	line := strings.Join(p.Command.After(image.entrypointOf(p.Command)), " ")
-	if p.Command.IsEmpty() {
-		line = image.defaultCommand().Line()
-	}
-	runner := scriptRunner.FindStringSubmatch(lastProgram(line))
+	runner := scriptRunner.FindStringSubmatch(lastProgram(image.commandLine(p.Command)))
 	signal := cmp.Or(p.StopSignal, image.stopSignal)
 	if runner == nil || strings.TrimPrefix(signal, "SIG") != "INT" {
 		return p.StopSignal
