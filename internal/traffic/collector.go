@@ -117,7 +117,9 @@ func (c *Collector) collect(ctx context.Context, sample haproxy.Sample) {
 	p, rejected := c.meter.measure(sample, func(name string) bool { return state.Pools.Get(name) != nil })
 	c.outcomes.addPools(p, last, sample.Traffic, c.state, state)
 	c.outcomes.addServers(last, sample.Traffic)
-	if hadTraffic := len(c.recent) > 0 && len(c.recent[len(c.recent)-1].Pools) > 0; hadTraffic || len(p.Pools) > 0 || rejected > 0 {
+	hadTraffic := len(c.recent) > 0 && len(c.recent[len(c.recent)-1].Pools) > 0
+	hasTraffic := len(p.Pools) > 0 || rejected > 0
+	if hadTraffic || hasTraffic || c.sampler.needsAdjustment() {
 		entries := c.readLog(ctx)
 		c.countHung(entries, last, sample.Traffic, state)
 		if err := c.sampler.adjust(ctx, p, state, c.cursor); err != nil {

@@ -29,10 +29,12 @@ type sampler struct {
 	mu       sync.Mutex
 	workers  accesslog.Cursor     // as of the last adjustment
 	oneIn    map[string]int       // what HAProxy has, by pool; missing if unknown
+	forLoad  map[string]int       // what the recent load needs, by pool; missing if it needs no sampling
 	followed map[string]time.Time // until when, by pool
 }
 
-// adjust sets the sampling of each pool for its traffic in a period. A new worker has lost the previous settings.
+// adjust sets the sampling of each pool for its traffic in a period. Sampling rises immediately and falls by at most half, so that it
+// is still on when the next burst begins. A new worker has lost the previous settings.
 func (s *sampler) adjust(ctx context.Context, p *Period, state *inventory.State, workers accesslog.Cursor) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -44,7 +46,36 @@ func (s *sampler) adjust(ctx context.Context, p *Period, state *inventory.State,
 	s.workers = workers
 	maps.DeleteFunc(s.followed, func(_ string, until time.Time) bool { return time.Now().After(until) })
 	lines := float64(min(max(nodeLines/max(1, len(p.Pools)), minPoolLines), maxPoolLines))
-	isAnalyzed := map[string]bool{} // a shift of single routes counts log lines, and sampling would inflate the share of errors
+	isAnalyzed := analyzedPools(state)
+
+	previous := s.forLoad
+	s.forLoad = map[string]int{}
+	changes := map[string]int{}
+	for pool := range state.Pools.All() {
+		counts, hasTraffic := p.Pools[pool]
+		needed := int(math.Ceil(float64(counts.Requests) / p.Seconds / lines))
+		n := max(1, needed, (previous[pool]+1)/2)
+		if n > 1 {
+			s.forLoad[pool] = n
+		}
+
+		if _, isFollowed := s.followed[pool]; isFollowed || isAnalyzed[pool] {
+			n = 1
+		} else if release.AwaitsCanary(state.Rollouts.Get(pool)) {
+			n = min(n, canaryOneIn)
+		}
+
+		isActive := hasTraffic || previous[pool] > 1
+		if current, isKnown := s.oneIn[pool]; n != current && (isKnown || isActive) {
+			changes[pool] = n
+		}
+	}
+	return s.apply(ctx, changes)
+}
+
+// analyzedPools returns the pools in a shift of single routes. It counts log lines, and sampling would inflate the share of errors.
+func analyzedPools(state *inventory.State) map[string]bool {
+	isAnalyzed := map[string]bool{}
 	for owner := range state.Pools.Values() {
 		if owner.Shift.IsActive() && owner.Backend.HasRouteSplit() {
 			for _, pool := range owner.SplitPools() {
@@ -52,20 +83,14 @@ func (s *sampler) adjust(ctx context.Context, p *Period, state *inventory.State,
 			}
 		}
 	}
-	changes := map[string]int{}
-	for pool := range state.Pools.All() {
-		counts, hasTraffic := p.Pools[pool]
-		n := max(1, int(math.Ceil(float64(counts.Requests)/p.Seconds/lines)))
-		if _, isFollowed := s.followed[pool]; isFollowed || isAnalyzed[pool] {
-			n = 1
-		} else if release.AwaitsCanary(state.Rollouts.Get(pool)) {
-			n = min(n, canaryOneIn)
-		}
-		if current, isKnown := s.oneIn[pool]; n != current && (isKnown || hasTraffic) {
-			changes[pool] = n
-		}
-	}
-	return s.apply(ctx, changes)
+	return isAnalyzed
+}
+
+// needsAdjustment reports whether the sampling of any pool has yet to fall, even if there is no traffic.
+func (s *sampler) needsAdjustment() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.forLoad) > 0
 }
 
 // selectPools reports whether any of the pools is sampled. With follow, it then suspends their sampling.

@@ -59,7 +59,7 @@ func TestSamplingFollowsLoadReloadsAndReaders(t *testing.T) {
 		expect("followed", 2, 10_000, 1)
 		time.Sleep(2 * followFor)
 		expect("no longer followed", 2, 10_000, 50)
-		expect("idle", 2, 0, 1)
+		expect("idle", 2, 0, 25)
 	})
 }
 
