@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
-	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -34,7 +33,7 @@ func newPostRig(t *testing.T) *postRig {
 
 	r := &postRig{rig: newRig(t), client: &http.Client{Transport: &http.Transport{MaxConnsPerHost: 1}, Timeout: time.Minute}}
 	t.Cleanup(r.client.CloseIdleConnections)
-	r.isolatesPosts = exec.CommandContext(t.Context(), needHAProxy(t), "-cc", "version_atleast(3.0)").Run() == nil
+	r.isolatesPosts = hasVersion(t, "3.0")
 	server := haproxy.Server{Name: "www-1", Address: at.Addr(), Port: at.Port(), Weight: 100}
 	r.cfg.Backends = []haproxy.Backend{{Name: "my-shop", Servers: []haproxy.Server{server}}}
 	r.cfg.Timeouts.KeepAlive = time.Minute

@@ -1,7 +1,7 @@
 # `make test-release` runs what .ci/run leaves out. The Makefile includes this file. Each part is a target release-NAME.
 
 # The "Release tests" workflow runs these on GitHub.
-HOSTED_PARTS := macos matrices old-releases regressions seeds sites certificates option-pairs race experimental-haproxy
+HOSTED_PARTS := macos matrices old-releases regressions seeds sites certificates option-pairs uploads race experimental-haproxy
 MACHINE_PARTS := faults machines etcd upgrades runbooks year live-rehearsal examples
 ALL_PARTS := $(HOSTED_PARTS) $(MACHINE_PARTS)
 PARTS = $(ALL_PARTS)
@@ -11,7 +11,7 @@ test-release: ## what a release must pass beyond .ci/run, or only PARTS='faults 
 	$(if $(filter-out $(ALL_PARTS),$(or $(PARTS),none)),$(error PARTS is "$(PARTS)": choose from $(ALL_PARTS)))
 	@tools/run-steps --keep-going bin/release.log $(PARTS:%=release-%)
 
-# Tests join these parts with //test:part NAME.
+# Tests join these parts, and uploads, with //test:part NAME.
 DECLARED_PARTS := old-releases $(MACHINE_PARTS)
 $(DECLARED_PARTS:%=release-%): release-%:
 	@$(RUNTESTS) -release -suite $* $(PACKAGES)
@@ -42,6 +42,11 @@ release-certificates: haproxy bin/runtests
 
 release-option-pairs: haproxy bin/runtests
 	@$(RUNTESTS) -release -suite all -run '^TestOptionPairs$$' -flags '-pairs.count=0 $(FLAGS)' ./haproxy
+
+release-uploads: haproxy bin/haproxy-trixie/haproxy bin/runtests
+	@tools/install-missing node:nodejs gunicorn
+	@$(RUNTESTS) -release -suite uploads ./haproxy
+	@$(call WITH_HAPROXY,trixie) $(RUNTESTS) -release -suite uploads -results bin/results/$@-launched.jsonl ./haproxy
 
 # `make race` has all that inventory/raft can run: hashicorp/raft 1.8.0 has a data race when a member's address changes.
 release-race: PACKAGES = $(filter-out ./inventory/raft/,$(CONCURRENT))
