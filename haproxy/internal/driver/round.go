@@ -30,6 +30,7 @@ type round struct {
 	oldWorkerQuery string
 	counts         bool                // the figures of pools are to be renewed
 	responses      *stats.ResponseLogs // nil: the logs of response times are not read
+	aborts         *stats.Aborts
 	sessionCleanup sessionCleanup
 	streams        streamShares
 	firstChecks    *firstChecks // nil: none are pending
@@ -64,6 +65,7 @@ func (q *round) run(ctx context.Context) roundResult {
 	newest.At = q.now()
 	a.workers[q.worker] = newest
 	q.queryOldWorkers(ctx, &a)
+	q.aborts.Correct(a.workers, func(pid int) (string, bool) { return q.readWholeLines(ctx, pid) })
 	if q.isComplete {
 		q.sessionCleanup.slow, q.sessionCleanup.nextSlow = q.sessionCleanup.slow.after(newest)
 		q.sessionCleanup.run(ctx, q.client, newest.Servers, a.replaced)
@@ -83,17 +85,21 @@ func (q *round) readResponseLogs(ctx context.Context, a *roundResult) {
 		if worker == nil {
 			continue
 		}
-		log, err := readLog(ctx, q.process.AskWorker, pid)
-		if err != nil {
-			a.isLogRead[pid] = errors.Is(err, errNoRing)
-			continue
-		}
-
-		// A master that reloads closes the connection without an error, even within a line. A whole response ends with an empty line.
-		wholeLines := log[:strings.LastIndexByte(log, '\n')+1]
-		q.responses.Read(pid, wholeLines)
-		a.isLogRead[pid] = log == "\n" || strings.HasSuffix(log, "\n\n")
+		log, isRead := q.readWholeLines(ctx, pid)
+		q.responses.Read(pid, log)
+		a.isLogRead[pid] = isRead
 	}
+}
+
+// readWholeLines returns a worker's response log. isRead means that it was read to its end, or does not exist.
+func (q *round) readWholeLines(ctx context.Context, pid int) (log string, isRead bool) {
+	log, err := readLog(ctx, q.process.AskWorker, pid)
+	if err != nil {
+		return "", errors.Is(err, errNoRing)
+	}
+
+	// A master that reloads closes the connection without an error, even within a line. A whole response ends with an empty line.
+	return log[:strings.LastIndexByte(log, '\n')+1], log == "\n" || strings.HasSuffix(log, "\n\n")
 }
 
 // replacedTimeout bounds the questions to replaced workers of one round.

@@ -125,10 +125,15 @@ func (t total) add(last, now PoolCounts, update int) total {
 // "wretr", and since 3.0 each such response adds up to two to "eresp". Clients that hang up are in none of them.
 func (t *total) addFailures(last, now runtime.Totals) {
 	responseErrors := now.ResponseErrors - last.ResponseErrors
-	cutOff := max(0, min(now.Aborts-last.Aborts, responseErrors))
+	cutOff := cutOffBetween(last, now)
 	t.cutOff += cutOff
 	t.Unanswered += now.Unanswered - last.Unanswered
 	t.failedTries += max(0, min(now.ConnectErrors-last.ConnectErrors+responseErrors-cutOff, t.Unanswered-t.failedTries))
+}
+
+// cutOffBetween returns the transfers that a server ended with an error between two readings.
+func cutOffBetween(last, now runtime.Totals) int64 {
+	return max(0, min(now.Aborts-last.Aborts, now.ResponseErrors-last.ResponseErrors))
 }
 
 // unfinished and redundant are those of inventory.GenerationSample.

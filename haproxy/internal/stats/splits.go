@@ -33,7 +33,11 @@ func (l *ResponseLogs) countSplit(line string) {
 	if sum.Requests++; sum.ResponseTimes == nil {
 		sum.ResponseTimes = inventory.ResponseTimes{}
 	}
-	switch cause := strings.ToUpper(e.Termination); { // configuration manual, 8.5
+	cause := strings.ToUpper(e.Termination) // configuration manual, 8.5
+	if e.WasAbortedByServer() && e.HasWholeResponse() {
+		cause = ""
+	}
+	switch {
 	case cause == "SC":
 		sum.ConnectErrors++
 	case cause == "PH" || strings.HasPrefix(cause, "S"):

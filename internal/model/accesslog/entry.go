@@ -35,6 +35,10 @@ type Entry struct {
 	IsFromFrontend bool `json:"-"`
 	// IsBodyComplete means that the request had a Content-Length, and that so many bytes arrived.
 	IsBodyComplete bool `json:"-"`
+	// IsBodyPartial means that the request had a Content-Length, and that fewer bytes arrived.
+	IsBodyPartial bool `json:"-"`
+	// ResponseSize is what Bytes are once the whole response has arrived. It is zero if the response had no Content-Length.
+	ResponseSize int64 `json:"-"`
 	// Split is the pool whose traffic split routed the request. CheckedBy is the split's target, if its access rules were the last
 	// to run. They are logged only while some split is limited to routes, or has a target with access rules.
 	Split     string `json:"-"`
@@ -88,7 +92,9 @@ func (e *Entry) parseHeader(header []string, client, frontend string) {
 		case key == "checked_by":
 			e.CheckedBy = value
 		case key == "body":
-			e.IsBodyComplete = isBodyComplete(value)
+			e.parseBody(value)
+		case key == "response":
+			e.ResponseSize = number(value)
 		case key == "agent":
 			agent, _ := base64.RawURLEncoding.DecodeString(value)
 			e.UserAgent = printable(agent)
@@ -107,13 +113,14 @@ func (e *Entry) parseHeader(header []string, client, frontend string) {
 	}
 }
 
-// isBodyComplete reads the bytes of a request that arrived, those of its headers, and its Content-Length, which are separated by slashes.
-func isBodyComplete(field string) bool {
+// parseBody reads the bytes of a request that arrived, those of its headers, and its Content-Length, which are separated by slashes.
+func (e *Entry) parseBody(field string) {
 	sizes := strings.Split(field, "/")
 	if len(sizes) != 3 || slices.Contains(sizes, "-") {
-		return false
+		return
 	}
-	return number(sizes[0]) >= number(sizes[1])+number(sizes[2])
+	e.IsBodyComplete = number(sizes[0]) >= number(sizes[1])+number(sizes[2])
+	e.IsBodyPartial = !e.IsBodyComplete
 }
 
 func (e *Entry) parseRequest(request string) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -48,9 +49,40 @@ func (e *Entry) WasAbandoned() bool {
 	if !strings.HasPrefix(e.Termination, "C") || e.Latency >= 0 || e.IsFromFrontend {
 		return false
 	}
-	hasNoBody := e.Method == http.MethodGet || e.Method == http.MethodHead
-	return hasNoBody || e.IsBodyComplete || grpcMethod.MatchString(e.Path)
+	return e.hasNoBody() || e.IsBodyComplete || grpcMethod.MatchString(e.Path)
 }
+
+func (e *Entry) hasNoBody() bool { return e.Method == http.MethodGet || e.Method == http.MethodHead }
+
+// WasAbortedByServer reports whether the server's connection failed or timed out during the transfer or at its end.
+func (e *Entry) WasAbortedByServer() bool {
+	code := strings.ToUpper(e.Termination)
+	return code == "SD" || code == "SL"
+}
+
+// HasWholeResponse reports whether all of the server's response arrived, for a request that WasAbortedByServer. A server that closes its
+// connection without reading an upload resets it, which HAProxy logs and counts like a response that was cut off.
+func (e *Entry) HasWholeResponse() bool {
+	if e.Bytes == 0 {
+		return false
+	}
+	if e.Method == http.MethodHead || slices.Contains(bodilessStatuses, e.Status) {
+		return true
+	}
+	if e.ResponseSize > 0 {
+		return e.Bytes >= e.ResponseSize
+	}
+
+	// The log does not show where a chunked response ends, so one that seems to have left an upload unread is taken to be whole.
+	if e.hasNoBody() {
+		return false
+	}
+	isAccepted := e.Status/100 == 2
+	return e.IsBodyPartial || !isAccepted
+}
+
+// bodilessStatuses are those of responses that end with their headers.
+var bodilessStatuses = []int{http.StatusSwitchingProtocols, http.StatusNoContent, http.StatusNotModified}
 
 // grpcMethod matches the path of a gRPC call. It declares no length, and is taken to be complete: the response times of a method to which
 // clients stream include the time that they take.
