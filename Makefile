@@ -157,9 +157,9 @@ simulate-regressions: ## put bugs back that doproxy had, and name the seed that 
 	$(SIMULATE) -exec '' -run Regressions -v -regressions 300 $(FLAGS)
 
 .PHONY: bench
-bench: haproxy build bin/etcd ## the measurements that the documentation quotes
+bench: haproxy build bin/etcd bin/nginx ## the measurements that the documentation quotes
 	DOPROXY_BIN=$(CURDIR)/bin $(GO) test -run '^$$' -bench . -benchtime 1x -timeout 2h -v ./inventory/raft ./test/e2e
-	$(GO) test -run '^$$' -bench 'RequestCost|RulesCost|DownloadCost|EventDelay|ResponseLog' -benchtime 1x -timeout 1h ./haproxy
+	$(GO) test -run '^$$' -bench 'RequestCost|PostCost|RulesCost|DownloadCost|Upload|EventDelay|ResponseLog' -benchtime 1x -timeout 1h ./haproxy
 	$(GO) test -run '^$$' -bench FalseAlarms -benchtime 5000x ./internal/model/release
 
 .PHONY: bench-autoscale

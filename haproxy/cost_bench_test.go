@@ -7,6 +7,8 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -26,6 +28,7 @@ const (
 	costBatches     = 25 // in a turn, each with one request per connection
 
 	costRequest = "GET / HTTP/1.1\r\nHost: example.com\r\nUser-Agent: Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Firefox/140.0\r\n\r\n"
+	costPost    = "POST / HTTP/1.1\r\nHost: example.com\r\nContent-Length: 5\r\n\r\norder"
 )
 
 // handWritten is the least that tells an application its client and scheme.
@@ -86,6 +89,22 @@ func BenchmarkRequestCost(b *testing.B) {
 			c.startDoproxy("no-retries", 1, "example.com", `{{ define "defaults" }}retry-on conn-failure{{ end }}`)
 			c.startDoproxy("all-rules", 1, "*.com") // a wildcard has no fast path
 			c.compare(measuredProxy.sendSmallRequests)
+		})
+	}
+}
+
+// BenchmarkPostCost is BenchmarkRequestCost for a small POST.
+func BenchmarkPostCost(b *testing.B) {
+	for _, scheme := range []string{"http", "https"} {
+		b.Run(scheme, func(b *testing.B) {
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "ok") }))
+			b.Cleanup(server.Close)
+			at := netip.MustParseAddrPort(server.Listener.Addr().String())
+
+			c := &costBench{b: b, scheme: scheme, server: at, certificate: newSecuredRig(b).issue("example.com")}
+			c.startOthers()
+			c.startDoproxy("1-pool", 1, "example.com")
+			c.compare(func(p measuredProxy, b *testing.B) int { return p.sendBatches(b, costPost, costBatches/5) })
 		})
 	}
 }
@@ -289,10 +308,14 @@ func (p measuredProxy) measure(b *testing.B, turn costTurn) float64 {
 }
 
 func (p measuredProxy) sendSmallRequests(b *testing.B) int {
+	return p.sendBatches(b, costRequest, costBatches)
+}
+
+func (p measuredProxy) sendBatches(b *testing.B, request string, batches int) int {
 	response := make([]byte, 1024)
-	for range costBatches {
+	for range batches {
 		for _, conn := range p.conns {
-			must(io.WriteString(conn, costRequest))
+			must(io.WriteString(conn, request))
 		}
 		for _, conn := range p.conns {
 			for n := 0; !bytes.HasSuffix(response[:n], []byte("\r\n\r\nok")); {
@@ -303,5 +326,5 @@ func (p measuredProxy) sendSmallRequests(b *testing.B) int {
 			}
 		}
 	}
-	return costBatches * costConnections
+	return batches * costConnections
 }

@@ -48,9 +48,18 @@ http {
 func startNginx(t testing.TB, application http.HandlerFunc) string {
 	server := httptest.NewServer(application)
 	t.Cleanup(server.Close)
-	dir, address := t.TempDir(), freeAddr(t)
-	if err := os.WriteFile(filepath.Join(dir, "nginx.conf"), fmt.Appendf(nil, nginxConfig, address, server.URL), 0o600); err != nil {
-		t.Fatal(err)
+	address := freeAddr(t)
+	runNginx(t, address, map[string]string{"nginx.conf": fmt.Sprintf(nginxConfig, address, server.URL)})
+	return address
+}
+
+// runNginx starts nginx in a folder with these files, and waits until it responds at an address.
+func runNginx(t testing.TB, address string, files map[string]string) {
+	dir := t.TempDir()
+	for name, content := range files {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
 	}
 	cmd := exec.CommandContext(t.Context(), need.Built(t, "nginx"), "-p", dir, "-c", "nginx.conf", "-e", "stderr")
 	cmd.Stderr = t.Output()
@@ -62,7 +71,6 @@ func startNginx(t testing.TB, application http.HandlerFunc) string {
 		_, _, _, err := visit{}.send(address)
 		return err
 	})
-	return address
 }
 
 // nginxCase is one client. Its result is the same through both proxies, unless the manual has the words that explain the difference.

@@ -27,6 +27,9 @@ func skeletonOf(file []byte) skeleton {
 	s := skeleton{text: make([]byte, 0, 8192), options: map[string][]string{}, backups: map[string]bool{}}
 	section := ""
 	for line := range bytes.Lines(file) {
+		if bytes.Contains(line, []byte(checkSpreadMark)) {
+			line = []byte(checkSpreadMark + "\n")
+		}
 		words := bytes.Fields(line)
 		if len(words) > 1 && slices.Contains(SectionKinds, string(words[0])) {
 			section = ""
