@@ -29,7 +29,8 @@ func TestResetsInPoolWithOptions(t *testing.T) {
 	page := strings.Repeat("text ", 1000)
 	head := fmt.Sprintf("HTTP/1.1 200 OK\r\nServer: a-long-name\r\nContent-Type: text/plain\r\nContent-Length: %d\r\n\r\n", len(page))
 	responses := map[string]string{"/whole": head + page, "/cut": head + page[1:], "/empty": "HTTP/1.1 204 No Content\r\n\r\n"}
-	received, reset := make(chan struct{}), make(chan struct{})
+	received := make(chan struct{})
+	reset := make(chan struct{})
 	r := newRig(t)
 	r.options.StatsInterval = 100 * time.Millisecond
 	r.serveHandler(func(w http.ResponseWriter, req *http.Request) {

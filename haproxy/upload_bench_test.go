@@ -40,7 +40,8 @@ const farRoundTrip = 80 * time.Millisecond
 // BenchmarkUploadTime reports the median seconds of a 10 MB upload by `curl --http2` over a round trip of 80 ms, in turns with nginx.
 func BenchmarkUploadTime(b *testing.B) {
 	const turns = 5
-	r, file := startUploadSink(b, ""), uploadFile(b)
+	r := startUploadSink(b, "")
+	file := uploadFile(b)
 	nginx := freeAddr(b)
 	server := r.cfg.Backends[0].Servers[0]
 	runNginx(b, nginx, map[string]string{

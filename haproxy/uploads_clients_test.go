@@ -15,8 +15,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"golang.org/x/net/http2"
 )
 
 // A delivery is what a client got: a status with the whole response, or one of the constants.
@@ -69,7 +67,7 @@ func (c http1Client) send(req *http.Request) delivery {
 	written := make(chan error, 1)
 	go func() { written <- req.Write(c.Conn) }()
 
-	res, err := http.ReadResponse(c.in, req) //nolint:bodyclose // readDelivery closes it
+	res, err := http.ReadResponse(c.in, req)
 	got := readDelivery(res, err)
 	if errors.Is(<-written, os.ErrDeadlineExceeded) {
 		return gotHang
@@ -80,10 +78,16 @@ func (c http1Client) send(req *http.Request) delivery {
 	return got
 }
 
-type http2Client struct{ *http2.ClientConn }
+type http2Client struct{ *http.ClientConn }
 
 func dialHTTP2(t testing.TB, address string) uploadClient {
-	return http2Client{must(new(http2.Transport).NewClientConn(dialTLS(t, address, "h2")))}
+	transport := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, Protocols: new(http.Protocols)}
+	transport.Protocols.SetHTTP2(true)
+	conn, err := transport.NewClientConn(t.Context(), "https", address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return http2Client{conn}
 }
 
 func (c http2Client) send(req *http.Request) delivery {

@@ -76,7 +76,8 @@ func serveUpload(w http.ResponseWriter, r *http.Request) {
 
 // respondEarly leaves an upload unread until it has responded.
 func respondEarly(w http.ResponseWriter, r *http.Request) {
-	options, control := r.URL.Query(), http.NewResponseController(w)
+	options := r.URL.Query()
+	control := http.NewResponseController(w)
 	isChunked := options.Get("framing") == "chunked"
 	if options.Get("then") == "keep" {
 		_ = control.EnableFullDuplex()

@@ -81,7 +81,7 @@ type uploadCell struct {
 
 // keepsConnection reports whether a client must be spared a new connection after its upload.
 func (c uploadCell) keepsConnection() bool {
-	return c.protocol == "HTTP2" || c.handling.name == "reads" && !c.body.isChunked
+	return c.protocol == "HTTP2" || (c.handling.name == "reads" && !c.body.isChunked)
 }
 
 func uploadCells() (cells []uploadCell) {
@@ -106,8 +106,11 @@ type uploadRig struct {
 
 func runUploadMatrix(t *testing.T, start uploadServer) {
 	r := &uploadRig{securedRig: newSecuredRig(t), runs: t.TempDir(), isBefore3: !hasVersion(t, "3.0")}
-	at, cells := start(t, r.runs), uploadCells()
-	r.cfg.Backends, r.cfg.AbortsOnClose, r.options.StatsInterval = nil, true, 100*time.Millisecond
+	at := start(t, r.runs)
+	cells := uploadCells()
+	r.cfg.Backends = nil
+	r.cfg.AbortsOnClose = true
+	r.options.StatsInterval = 100 * time.Millisecond
 	for _, c := range cells {
 		r.cfg.Counted = append(r.cfg.Counted, c.pool)
 		r.cfg.Backends = append(r.cfg.Backends, haproxy.Backend{
@@ -182,7 +185,8 @@ func (r *uploadRig) upload(t *testing.T, c uploadCell, id string) delivery {
 	get := func(client uploadClient) delivery {
 		return client.send(must(http.NewRequestWithContext(t.Context(), http.MethodGet, site+"/", nil)))
 	}
-	client, visitor := uploadProtocols[c.protocol](t, r.secure), uploadProtocols[c.protocol](t, r.secure)
+	client := uploadProtocols[c.protocol](t, r.secure)
+	visitor := uploadProtocols[c.protocol](t, r.secure)
 	defer client.Close()
 	defer visitor.Close()
 	if first, other := get(client), get(visitor); first != "200" || other != "200" {
@@ -241,7 +245,8 @@ func (r *uploadRig) failuresIn(c uploadCell, all []delivery) (least, most int64)
 func (r *uploadRig) checkCounts(t *testing.T, c uploadCell, all []delivery) {
 	least, most := r.failuresIn(c, all)
 	sample := r.awaitSample(t, c.pool)
-	pool, server := sample.Pools[c.pool], sample.Traffic.Servers[c.pool+"/www-1"]
+	pool := sample.Pools[c.pool]
+	server := sample.Traffic.Servers[c.pool+"/www-1"]
 
 	for reader, got := range map[string]int64{
 		"a traffic shift":   verdict.Count(verdict.WholePool(pool)).Failures,
