@@ -3,6 +3,7 @@ package stats
 import (
 	"cmp"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -14,13 +15,13 @@ import (
 // Aborts takes the connections that failed after a whole response out of the servers' counters. HAProxy counts each like a response
 // that was cut off, and only its log tells them apart. The zero value is ready.
 type Aborts struct {
-	workers map[int]map[string]serverAborts // by pid and pool/server; only servers that have had an abort
+	workers map[int]map[string]serverAborts // by pid and pool/server; only servers that have had an error or abort
 }
 
 // A LogReader returns the response log of a worker. isRead is false if another attempt may return more.
 type LogReader func(pid int) (log string, isRead bool)
 
-// Correct lowers the counters in the readings of all workers, by pid. It reads the log of a worker only if that has new aborts.
+// Correct lowers the counters in the readings of all workers, by pid. It reads the log of a worker only if that has new errors.
 func (a *Aborts) Correct(readings map[int]*Reading, readLog LogReader) {
 	before := a.workers
 	a.workers = make(map[int]map[string]serverAborts, len(readings))
@@ -43,7 +44,7 @@ func correctWorker(r *Reading, before map[string]serverAborts, readLog func() (a
 	}
 	for i := range r.Servers {
 		row := &r.Servers[i]
-		if row.Aborts == 0 {
+		if row.Aborts == 0 && row.ResponseErrors == 0 {
 			delete(now, row.Key)
 			continue
 		}
@@ -53,12 +54,13 @@ func correctWorker(r *Reading, before map[string]serverAborts, readLog func() (a
 			s = serverAborts{}
 		}
 		s.judge(row, r.At, readLog)
+		s.stray.judge(row, r.At, readLog)
 		now[row.Key] = s
 
 		// Aborts that are not judged yet count once the log can be read.
 		withheld := s.harmless + cutOffBetween(s.judged, row.Totals)
 		row.Aborts -= withheld
-		row.ResponseErrors -= withheld
+		row.ResponseErrors -= withheld + s.stray.count
 	}
 	return now
 }
@@ -71,6 +73,8 @@ type serverAborts struct {
 	// usedUntil is the time up to which log entries are used up. ahead has those of them that came after the counters were read.
 	usedUntil time.Time
 	ahead     abortTally
+
+	stray strayErrors
 }
 
 // maxReadTime is how long before the time of a reading its counters may have been taken.
@@ -98,6 +102,9 @@ func (s *serverAborts) countWhole(n int64, entries []accesslog.Entry, server str
 	since := s.usedUntil
 	for i := range entries {
 		e := &entries[i]
+		if !e.WasAbortedByServer() {
+			continue
+		}
 		pool.add(e)
 		if e.Server == server && e.Time.After(since) {
 			fresh.add(e)
@@ -134,16 +141,18 @@ func (t abortTally) wholeAmong(n int64) int64 {
 	return (n*t.whole + all/2) / all
 }
 
-// abortLog has the logged requests whose server's connection failed during the transfer, by pool and oldest first.
+// abortLog has the logged requests that can explain a server's errors, by pool and oldest first.
 type abortLog map[string][]accesslog.Entry
+
+var abortCodes = slices.Concat([]string{"SD", "SL"}, cancelledCodes, unansweredCodes)
 
 func parseAborts(log string) abortLog {
 	aborts := abortLog{}
 	for line := range strings.Lines(log) {
-		if !strings.Contains(line, " SD") && !strings.Contains(line, " SL") { // parsing is slower
+		if !slices.ContainsFunc(abortCodes, func(code string) bool { return strings.Contains(line, " "+code) }) { // parsing is slower
 			continue
 		}
-		if e, ok := accesslog.Parse(strings.TrimSpace(line)); ok && e.WasAbortedByServer() {
+		if e, ok := accesslog.Parse(strings.TrimSpace(line)); ok {
 			aborts[e.Pool] = append(aborts[e.Pool], e)
 		}
 	}

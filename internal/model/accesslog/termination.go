@@ -49,10 +49,11 @@ func (e *Entry) WasAbandoned() bool {
 	if !strings.HasPrefix(e.Termination, "C") || e.Latency >= 0 || e.IsFromFrontend {
 		return false
 	}
-	return e.hasNoBody() || e.IsBodyComplete || grpcMethod.MatchString(e.Path)
+	return e.HasNoBody() || e.IsBodyComplete || grpcMethod.MatchString(e.Path)
 }
 
-func (e *Entry) hasNoBody() bool { return e.Method == http.MethodGet || e.Method == http.MethodHead }
+// HasNoBody reports whether the method is one that sends no body.
+func (e *Entry) HasNoBody() bool { return e.Method == http.MethodGet || e.Method == http.MethodHead }
 
 // WasAbortedByServer reports whether the server's connection failed or timed out during the transfer or at its end.
 func (e *Entry) WasAbortedByServer() bool {
@@ -74,7 +75,7 @@ func (e *Entry) HasWholeResponse() bool {
 	}
 
 	// The log does not show where a chunked response ends, so one that seems to have left an upload unread is taken to be whole.
-	if e.hasNoBody() {
+	if e.HasNoBody() {
 		return false
 	}
 	isAccepted := e.Status/100 == 2
