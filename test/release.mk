@@ -11,8 +11,8 @@ test-release: ## what a release must pass beyond .ci/run, or only PARTS='faults 
 	$(if $(filter-out $(ALL_PARTS),$(or $(PARTS),none)),$(error PARTS is "$(PARTS)": choose from $(ALL_PARTS)))
 	@tools/run-steps --keep-going bin/release.log $(PARTS:%=release-%)
 
-# Tests join these parts, and uploads, with //test:part NAME.
-DECLARED_PARTS := old-releases $(MACHINE_PARTS)
+# Tests join these parts with //test:part NAME.
+DECLARED_PARTS := old-releases uploads $(MACHINE_PARTS)
 $(DECLARED_PARTS:%=release-%): release-%:
 	@$(RUNTESTS) -release -suite $* $(PACKAGES)
 
@@ -43,10 +43,11 @@ release-certificates: haproxy bin/runtests
 release-option-pairs: haproxy bin/runtests
 	@$(RUNTESTS) -release -suite all -run '^TestOptionPairs$$' -flags '-pairs.count=0 $(FLAGS)' ./haproxy
 
-release-uploads: haproxy bin/haproxy-trixie/haproxy bin/runtests
+.PHONY: release-uploads-launched
+release-uploads: release-uploads-launched haproxy
+release-uploads-launched: bin/haproxy-trixie/haproxy bin/runtests
 	@tools/install-missing node:nodejs gunicorn
-	@$(RUNTESTS) -release -suite uploads ./haproxy
-	@$(call WITH_HAPROXY,trixie) $(RUNTESTS) -release -suite uploads -results bin/results/$@-launched.jsonl ./haproxy
+	@$(call WITH_HAPROXY,trixie) $(RUNTESTS) -release -suite uploads -results bin/results/$@.jsonl ./haproxy
 
 # `make race` has all that inventory/raft can run: hashicorp/raft 1.8.0 has a data race when a member's address changes.
 release-race: PACKAGES = $(filter-out ./inventory/raft/,$(CONCURRENT))
