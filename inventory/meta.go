@@ -159,7 +159,12 @@ func (m *Meta) HashSecret(text string) string {
 		key = m.HashKey
 	}
 	mac := hmac.New(sha256.New, []byte(cmp.Or(key, ownHashKey())))
-	mac.Write([]byte(text))
+	chunk := make([]byte, min(len(text), 2048)) // user data is too large to copy for each hash
+	for text != "" {
+		n := copy(chunk, text)
+		mac.Write(chunk[:n])
+		text = text[n:]
+	}
 	return "sha256:" + hex.EncodeToString(mac.Sum(nil))
 }
 

@@ -42,11 +42,11 @@ func (e *Evidence) UpdateChecks(s *inventory.State) {
 	}
 
 	for p := range s.Pools.Values() {
-		if len(p.PendingRoutes) > 0 {
+		if checks := checksOfMove(s, p); len(checks) > 0 {
 			taker := withMovingHosts(p)
 			with := withPool(s, taker)
 			without := withoutMove(s, taker)
-			for key, droplets := range checksOfMove(s, p) {
+			for key, droplets := range checks {
 				keep(key, side{with, droplets}, without)
 			}
 		}
@@ -148,6 +148,10 @@ func sidesOfBackendChange(s *inventory.State, p *inventory.Pool, staged *invento
 // checksOfMove groups the droplets that would get a pool's routes by pool and generation. A fix must not vouch for the release that it
 // replaces, nor one side of a split for the other.
 func checksOfMove(s *inventory.State, p *inventory.Pool) map[checkKey][]*inventory.Droplet {
+	if len(p.PendingRoutes) == 0 {
+		return nil
+	}
+
 	all := map[checkKey][]*inventory.Droplet{}
 	for _, d := range serving.ServersOfRoutes(s, p) {
 		key := checkKey{routeMove, p.Name, d.Pool, d.Generation}

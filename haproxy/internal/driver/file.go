@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"text/template"
 	"time"
 
@@ -262,7 +263,7 @@ func fileMode(content []byte) os.FileMode {
 	if bytes.Contains(content, []byte("stats auth")) || bytes.Contains(content, []byte("userlist")) {
 		return 0o600
 	}
-	for _, header := range namedHeader.FindAllSubmatch(content, -1) {
+	for _, header := range slices.Concat(setHeader.FindAllSubmatch(content, -1), comparedHeader.FindAllSubmatch(content, -1)) {
 		if secret.IsName(string(header[1])) {
 			return 0o600
 		}
@@ -270,8 +271,11 @@ func fileMode(content []byte) os.FileMode {
 	return 0o644
 }
 
-// namedHeader matches a header that is set or compared, up to its value.
-var namedHeader = regexp.MustCompile(`(?:http-request set-header |req\.fhdr\()([A-Za-z0-9_-]+)\)? `)
+// These match a header that is set or compared, up to its value. One expression for both has no literal prefix, which makes it slow.
+var (
+	setHeader      = regexp.MustCompile(`http-request set-header ([A-Za-z0-9_-]+) `)
+	comparedHeader = regexp.MustCompile(`req\.fhdr\(([A-Za-z0-9_-]+)\)? `)
+)
 
 // writeIfDue begins to write the file if it is due.
 func (w *reconciler) writeIfDue() {

@@ -91,12 +91,18 @@ func backoffFix(st *inventory.State, p *inventory.Pool) string {
 }
 
 // Reported returns the leader's conditions that still apply.
-func Reported(st *inventory.State) (out []inventory.Condition) {
-	if st.Report != nil {
-		for _, c := range st.Report.Conditions {
-			if !isStaleStall(st, c) && !isStaleRelease(st, c) {
-				out = append(out, c)
-			}
+func Reported(st *inventory.State) []inventory.Condition {
+	return reportedOf(st, func(string) bool { return true })
+}
+
+// reportedOf is Reported for the pools that are selected. The conditions of the whole cluster have the pool "".
+func reportedOf(st *inventory.State, isSelected func(pool string) bool) (out []inventory.Condition) {
+	if st.Report == nil {
+		return nil
+	}
+	for _, c := range st.Report.Conditions {
+		if isSelected(c.Pool) && !isStaleStall(st, c) && !isStaleRelease(st, c) {
+			out = append(out, c)
 		}
 	}
 	return out
@@ -114,7 +120,7 @@ func FindReported(st *inventory.State, pool string, t inventory.EventType) *inve
 
 // ReportedFor returns the leader's conditions for a pool.
 func ReportedFor(st *inventory.State, pool string) []inventory.Condition {
-	return slices.DeleteFunc(Reported(st), func(c inventory.Condition) bool { return c.Pool != pool })
+	return reportedOf(st, func(name string) bool { return name == pool })
 }
 
 // isStaleStall reports whether c is the stall of a rollout that has since ended or progressed.
@@ -150,8 +156,8 @@ func Delaying(st *inventory.State, pool string) []inventory.Condition {
 
 // CloudBlockers returns the reported cloud problems that block creates in every pool.
 func CloudBlockers(st *inventory.State) []inventory.Condition {
-	all := slices.DeleteFunc(Reported(st), func(c inventory.Condition) bool {
-		return c.Pool != "" || !condition.Of(c.Type).Has(condition.BlocksAllCreates)
+	all := slices.DeleteFunc(ReportedFor(st, ""), func(c inventory.Condition) bool {
+		return !condition.Of(c.Type).Has(condition.BlocksAllCreates)
 	})
 	return append(all, cloudFailure(st)...)
 }

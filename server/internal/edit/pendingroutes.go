@@ -38,11 +38,9 @@ func (e *Editor) planRoutes(st *inventory.State, next []*inventory.Pool) routePl
 		losesRewrite[p.Name] = dropsRewrittenRoute(st.Pools.Get(p.Name), p)
 		plan.pools.Set(p.Name, p)
 	}
-	declared := plan.pools
-	for name := range plan.pools.Keys() {
-		declared.Set(name, plan.record(name)) // none is pending yet
+	for p := range plan.pools.Values() {
+		plan.after = append(plan.after, routing.PoolOf(&p.PoolSpec))
 	}
-	plan.after = routing.PoolsOf(declared)
 	plan.pending = routing.PendingRoutes(plan.before, plan.after, func(from, to string) bool {
 		taker := plan.pools.Get(to)
 		if losesProtection(st.Pools.Get(from), plan.pools.Get(from), taker) {

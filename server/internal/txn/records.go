@@ -29,7 +29,10 @@ func (s *Store) FindPool(st *inventory.State, name, etag string) (*inventory.Poo
 		}
 		return nil, apierror.PoolNotFound(name)
 	}
-	if have := api.PoolETag(st.Meta, p); etag != "" && etag != have {
+	if etag == "" { // computing one hashes all user data
+		return p, nil
+	}
+	if have := api.PoolETag(st.Meta, p); etag != have {
 		return nil, apierror.PoolChanged(name, etag, have)
 	}
 	return p, nil
