@@ -31,6 +31,9 @@ func machineMemoryMiB() int {
 // more often than it costs least.
 const usualMemory = 96 << 20
 
+// minHeadroom is the least room for garbage. The limit stays at usualMemory until only this much is left.
+const minHeadroom = usualMemory / 3
+
 // tuneCollector has garbage collected rarely as long as the agent lives in tens of
 // megabytes: memory is cheaper then than the processor time that HAProxy could
 // have. It is collected sooner when there is more, as while many clients ask at once.
@@ -41,7 +44,7 @@ func tuneCollector(ctx context.Context) {
 	for {
 		runtimemetrics.Read(live)
 		// With a limit close to what lives, Go would do little else than collect.
-		if next := max(usualMemory, 2*int64(live[0].Value.Uint64())); next != limit { // setting it stops all goroutines
+		if next := max(usualMemory, 2*int64(live[0].Value.Uint64())-minHeadroom); next != limit { // setting it stops all goroutines
 			limit = next
 			debug.SetMemoryLimit(limit)
 		}
