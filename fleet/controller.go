@@ -11,6 +11,7 @@ import (
 	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/fleet/internal/rollout"
+	"github.com/doproxy/doproxy/internal/controller/probes"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -34,6 +35,8 @@ type Options struct {
 	Probe func(context.Context, *inventory.State, *inventory.Droplet) (isKnown bool, failure error)
 	// ProbeChange is like Probe, and also reports client errors. If it is nil, moved routes and changed backends are not probed.
 	ProbeChange func(context.Context, *inventory.State, *inventory.Droplet) (isKnown bool, failure error)
+	// Probes keeps the probes of several controllers within one set of limits. If it is nil, this controller has its own.
+	Probes *probes.Scheduler
 	// ReadLog returns the last lines of a container droplet's log, to explain a rejected release. It may be nil.
 	ReadLog func(context.Context, *inventory.State, *inventory.Droplet) []string
 }
@@ -64,6 +67,9 @@ func newController(o Options, decide func(Input) Decision) control.Controller {
 	if o.Batches == nil {
 		o.Settings.MinBatch = -1
 	}
+	if o.Probes == nil {
+		o.Probes = new(probes.Scheduler)
+	}
 	c := &controller{Options: o, decide: decide, tags: keptTags{cloud: o.KeptTags}}
 	return control.Controller{
 		Name: "fleet", Plan: c.plan, CallTimeout: o.Settings.CallTimeout,
@@ -92,7 +98,7 @@ func (c *controller) plan(v control.View) control.Plan {
 	c.facts.Prune(v.State)
 	c.evidence.Observe(v.State, v.Now)
 	if c.ProbeChange != nil {
-		c.evidence.UpdateChecks(v.State)
+		c.evidence.UpdateChecks(v.State, v.Now)
 	}
 	c.state = v.State
 	in := Input{Now: v.Now, Ahead: v.WallAhead, Settings: c.Settings, UID: c.UID, State: v.State, Facts: c.facts, Budget: v.Budget}
@@ -102,8 +108,8 @@ func (c *controller) plan(v control.View) control.Plan {
 	}
 	d := c.decide(in)
 	c.facts.RecordListTrust(d.listTrust)
-	plan := control.Plan{Calls: append(c.calls(v.State, d), c.guardCalls(v.State, v.Now)...), Next: d.Next, Report: c.report(d)}
-	c.planChecks(&plan, v.Now)
+	plan := control.Plan{Calls: append(c.calls(v.State, d), c.logCalls(v.State, v.Now)...), Next: d.Next, Report: c.report(d)}
+	c.planProbes(&plan, v.State, v.Now)
 	if d.counted {
 		c.tags.extend(&plan, c.view(v.Now))
 	}

@@ -28,7 +28,7 @@ func Plan(in Input) Decision {
 
 	observed := observe.Survey(view, in.inspectAll)
 	members := health.UpdateMembers(view, notes)
-	reconciled := lifecycle.Reconcile(view, observed, notes, queue)
+	reconciled := lifecycle.Reconcile(view, observed, notes, queue, in.evidence.Watches())
 	pools := reconciled.Pools
 	usage := capacity.Measure(view, pools, observed.Strays)
 

@@ -7,7 +7,9 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/control"
+	"github.com/doproxy/doproxy/internal/model/probing"
 	"github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -34,7 +36,6 @@ func (s *site) plan() {
 	s.facts.Observe(s.st, s.now)
 	s.facts.Prune(s.st)
 	s.evidence.Observe(s.st, s.now)
-	s.probe()
 
 	before := s.st
 	known := s.decision.Conditions
@@ -52,6 +53,7 @@ func (s *site) plan() {
 		}
 	}
 	s.callCloud()
+	s.probe()
 }
 
 // logConditions adds the conditions to the timeline that the last decision has raised.
@@ -79,21 +81,18 @@ func (s *site) probe() {
 	if watch == nil {
 		return
 	}
-	round := watch.DueProbes(s.st, s.pool("web"), s.now)
-	if round.IsEmpty() {
-		return
-	}
-
-	watch.StartProbes(round, s.now)
-	for _, probes := range [][]release.Probe{round.New, round.Old} {
-		for i := range probes {
-			probes[i].IsKnown = true
-			if s.respond(s.instance(probes[i].Droplet.ID), 1) > 0 {
-				probes[i].Failure = errors.New("status 500")
-			}
+	due, next := s.probes.Start(watch.ProbeNeed(s.st, s.pool("web"), s.now), s.now)
+	for _, probe := range due {
+		result := probing.Result{Sent: s.now, Ended: s.now, IsKnown: true}
+		if s.respond(s.instance(probe.Droplet.ID), 1) > 0 {
+			result.Failure = errors.New("status 500")
 		}
+		s.probes.End(probe, result)
+		s.isWoken = true
 	}
-	watch.EndProbes(round, s.now)
+	if !next.IsZero() {
+		s.decision.Next = timing.Sooner(s.decision.Next, next)
+	}
 }
 
 // hasRoomFor reports whether the account allows n more droplets.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/fleet/internal/rollout"
+	"github.com/doproxy/doproxy/internal/model/probing"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -38,6 +39,7 @@ type site struct {
 	// The leader's memory.
 	facts    *Facts
 	evidence rollout.Evidence
+	probes   probing.Scheduler
 	decision Decision
 	isWoken  bool // a record has changed, or a call has ended, since that decision
 

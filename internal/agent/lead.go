@@ -22,6 +22,7 @@ import (
 	"github.com/doproxy/doproxy/internal/controller/firewall"
 	"github.com/doproxy/doproxy/internal/controller/incident"
 	"github.com/doproxy/doproxy/internal/controller/jobs"
+	"github.com/doproxy/doproxy/internal/controller/probes"
 	"github.com/doproxy/doproxy/internal/controller/project"
 	"github.com/doproxy/doproxy/internal/controller/pullcheck"
 	"github.com/doproxy/doproxy/internal/controller/release"
@@ -135,6 +136,7 @@ func (a *agent) lead(ctx context.Context, term election.Term) error {
 		Cloud:    releasetag.Cloud{Droplets: creator, UID: state.Meta.UID},
 		Floor:    func() map[string]int64 { return a.mirror.State().Floor },
 		Settings: a.cfg.Fleet, Probe: a.prober().Probe, ProbeChange: a.changeProber().Probe, ReadLog: release.LogReader(a.o.Units),
+		Probes: new(probes.Scheduler),
 	}
 	if a.cfg.NoCloud {
 		pools.Cloud, pools.Sizes, pools.SSHKeys = absentCloud{cloud, a.mirror}, nil, nil
@@ -190,7 +192,7 @@ func (a *agent) lead(ctx context.Context, term election.Term) error {
 		droplets, entry, sizes, templates, sites, restarts, webhooks, a.balancers(cloud),
 		a.secrets.Controller(), worker.New(a.keys, a.o.Units), jobs.New(a.keys, a.o.Units), backup.New(a.backups),
 		incident.NewTracker(a.keys, a.health), incident.NewHeartbeat(a.health, a.webhooks.Ping),
-		project.New(account), shift.New(a.keys, a.prober().Probe), release.New(a.keys, a.o.Units),
+		project.New(account), shift.New(a.keys, pools.Probes, pools.Probe), release.New(a.keys, a.o.Units),
 		fleet.NewMembersWithResolver(a.keys, account, a.o.Resolver), pullcheck.New(a.secrets, a.o.Registry),
 	}
 	if !a.cfg.NoCloud { // these call DigitalOcean regardless of the configuration

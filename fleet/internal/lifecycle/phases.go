@@ -37,7 +37,7 @@ func (pr *poolReconciler) advance(m *draft.Droplet, observed observe.Droplet) {
 // firstCheckTime is how long past its deadline a booting droplet may wait for a first health check, for example after a reload.
 const firstCheckTime = time.Minute
 
-// advanceBooting waits for health on a quorum of nodes, up to the deadline.
+// advanceBooting waits for health on a quorum of nodes, up to the deadline. A droplet of a rollout may also wait for a probe.
 func (pr *poolReconciler) advanceBooting(m *draft.Droplet) {
 	p := pr.pool
 	d := m.Droplet
@@ -49,6 +49,9 @@ func (pr *poolReconciler) advanceBooting(m *draft.Droplet) {
 		return
 	}
 	if observe.HasAddress(d) && pr.view.Nodes.IsHealthyOnQuorum(d) {
+		if pr.watch.Withholds(d) { // it has booted, so its deadline no longer applies
+			return
+		}
 		p.SetPhase(m, inventory.Serving, "", "")
 		if d = p.Edit(m); d.Served.IsZero() {
 			d.Served = pr.view.Now

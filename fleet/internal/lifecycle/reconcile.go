@@ -5,6 +5,7 @@ import (
 	"github.com/doproxy/doproxy/fleet/internal/capacity"
 	"github.com/doproxy/doproxy/fleet/internal/draft"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/release"
 )
 
 // Result is the outcome of Reconcile.
@@ -19,12 +20,14 @@ type Result struct {
 	IsInvestigating bool
 }
 
-// Reconcile updates the records of an observed fleet, and requests the lookups, tags and deletes that this takes.
-func Reconcile(view *observe.View, fleet *observe.Fleet, notes *draft.Notes, queue *calls.Queue) Result {
+// Reconcile updates the records of an observed fleet, and requests the lookups, tags and deletes that this takes. watches are those of
+// the pools whose new droplets are judged.
+func Reconcile(view *observe.View, fleet *observe.Fleet, notes *draft.Notes, queue *calls.Queue, watches map[string]*release.Watch) Result {
 	rc := reconciler{view: view, notes: notes, calls: queue, fleet: fleet}
 	for _, observed := range fleet.Pools {
 		pr := &poolReconciler{
 			view: view, notes: notes, calls: queue, pool: draft.NewPool(view, notes, observed).Propose(), rejectedVariants: map[string]bool{},
+			watch: watches[observed.Record.Name],
 		}
 		for i, m := range pr.pool.Droplets() {
 			pr.advance(m, observed.Droplets[i])
@@ -63,6 +66,7 @@ type poolReconciler struct {
 	notes *draft.Notes
 	calls *calls.Queue
 	pool  *draft.Proposal
+	watch *release.Watch // may be nil
 
 	listed           listFindings
 	streak           streakUpdate

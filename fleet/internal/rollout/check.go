@@ -1,14 +1,13 @@
 package rollout
 
 import (
-	"context"
 	"errors"
 	"net/http"
 	"slices"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/probing"
 	"github.com/doproxy/doproxy/internal/model/verdict"
-	"github.com/doproxy/doproxy/inventory"
 )
 
 const (
@@ -17,121 +16,135 @@ const (
 	checkPause    = time.Second
 	// maxBaselineWait is how long a check continues if no request has worked without the change, as for a long poll.
 	maxBaselineWait = 10 * time.Second
-	// recheckInterval is how often a change that has failed is probed again.
-	recheckInterval = 10 * time.Second
-	// MaxCheckTime bounds one run of a check.
-	MaxCheckTime = 2 * checkAttempts * verdict.MaxProbeTime
 )
 
 // breakingStatuses are the client errors that a wrong header causes. A 401 or 403 may be the purpose of a change.
 var breakingStatuses = []verdict.ClientError{http.StatusBadRequest, http.StatusNotFound, http.StatusMisdirectedRequest}
 
-// Prober sends a droplet the request that a client would under a state, and returns its failure or verdict.ClientError, if any.
-type Prober func(context.Context, *inventory.State, *inventory.Droplet) (isKnown bool, failure error)
-
-// Check finds out by probes whether a change of the configuration breaks a request that works without it. It stands in for clients,
+// check finds out by probes whether a change of the configuration breaks a request that works without it. It stands in for clients,
 // which must not be the first to try a moved route, and which rarely reach the node that tests a backend.
-type Check struct {
-	with, without side
+//
+// A run sends probes until one succeeds with the change, and follows each failure with a probe without it. They go one at a time: in a
+// queue, they could exceed a timeout that suits clients.
+type check struct {
+	with, without probing.Target
 	// isSameApplication means that both sides reach one application. Another one need not have the same pages.
 	isSameApplication bool
+	// readyBy is until when an application that has just started may fail.
+	readyBy time.Time
 
-	runs      int // that have ended
-	isRunning bool
-	next      time.Time
-	failure   error // nil unless the change is to blame
+	probes  probing.Series
+	run     checkRun
+	runs    int // that have ended
+	next    time.Time
+	failure error // nil unless the change is to blame
 }
 
-// side is a configuration, and the droplets that get the request under it.
-type side struct {
-	state    *inventory.State
-	droplets []*inventory.Droplet
+// checkRun is the progress of one run.
+type checkRun struct {
+	began           time.Time
+	attempts        int
+	failuresWithout int
+	uncompared      error // the last failure with the change, until the probe without it has ended
 }
 
-// Finding is the result of one run. It is Unknown if nothing can be probed, or if the request also fails without the change.
-type Finding struct {
-	verdict verdict.Verdict
-	failure error
+func (c *check) hasPassed() bool { return c.runs > 0 && c.failure == nil }
+
+// need returns the next probe, and false while one is open or once the check has passed.
+func (c *check) need() (probing.Need, bool) {
+	need := probing.Need{Series: &c.probes, NotBefore: c.next, IsWaiting: true}
+	if c.run.uncompared != nil {
+		need.Old = c.without
+	} else {
+		need.New = c.with
+	}
+	return need, !c.hasPassed() && !c.probes.IsOpen(probing.New, probing.Old)
 }
 
-// NextRun returns when to run the check, and false while it is running or once it has passed.
-func (c *Check) NextRun() (time.Time, bool) {
-	hasPassed := c.runs > 0 && c.failure == nil
-	return c.next, !hasPassed && !c.isRunning
+// update takes in the probes that have ended. A side without droplets has an unknown result.
+func (c *check) update(now time.Time) {
+	for _, r := range c.probes.Results() {
+		if r.Side == probing.New {
+			c.recordWith(r)
+		} else {
+			c.recordWithout(r)
+		}
+	}
+	c.probes.ClearResults()
+
+	_, needsProbe := c.need()
+	switch {
+	case !needsProbe:
+	case c.run.uncompared != nil && len(c.without.Droplets) == 0:
+		c.recordWithout(probing.Result{Ended: now})
+	case len(c.with.Droplets) == 0:
+		c.endRun(now)
+	}
 }
 
-// Start records that a run has begun.
-func (c *Check) Start(time.Time) { c.isRunning = true }
+// recordWith takes in a probe with the change. A client error is a success, unless it is a breaking one.
+func (c *check) recordWith(r probing.Result) {
+	if c.run.attempts == 0 {
+		c.run.began = r.Sent
+	}
+	c.run.attempts++
 
-// End records the result of a run. Only a success clears a failure, so that an outage of both sides lets no bad change through.
-func (c *Check) End(f Finding, now time.Time) {
-	c.isRunning = false
+	status := clientError(r.Failure)
+	isBreaking := c.isSameApplication && slices.Contains(breakingStatuses, status)
+	switch {
+	case !r.IsKnown:
+		c.endRun(r.Ended)
+	case r.Failure == nil, status != 0 && !isBreaking:
+		c.conclude(nil, r.Ended)
+	case c.failure != nil && status == 0: // it still fails
+		c.conclude(r.Failure, r.Ended)
+	default:
+		c.run.uncompared = r.Failure
+	}
+}
+
+// recordWithout compares the last failure with a probe without the change. If that fails too, the run shows nothing.
+func (c *check) recordWithout(r probing.Result) {
+	failure := c.run.uncompared
+	c.run.uncompared = nil
+	isClientError := clientError(r.Failure) != 0
+	if !r.IsKnown || r.Failure != nil && !isClientError {
+		c.run.failuresWithout++
+	}
+
+	lasted := r.Ended.Sub(c.run.began)
+	hangsWithout := c.run.failuresWithout == c.run.attempts && lasted > maxBaselineWait
+	isSlow := c.run.attempts >= probing.SlowFailures && lasted >= probing.SlowFailureTime
+	isPersistent := c.run.attempts >= checkAttempts || isSlow
+	switch {
+	case isClientError && clientError(failure) != 0: // the client error is not new
+		c.conclude(nil, r.Ended)
+	case c.failure != nil:
+		c.conclude(failure, r.Ended)
+	case hangsWithout, c.run.failuresWithout > checkAttempts/2:
+		c.endRun(r.Ended)
+	case isPersistent && c.run.failuresWithout < c.run.attempts && !r.Ended.Before(c.readyBy):
+		c.conclude(failure, r.Ended)
+	default:
+		c.next = r.Ended.Add(checkPause)
+	}
+}
+
+// conclude ends a run that has shown whether the change works.
+func (c *check) conclude(failure error, now time.Time) {
+	c.failure = failure
+	c.endRun(now)
+}
+
+// endRun keeps the last conclusion. Only a success clears a failure, so that an outage of both sides lets no bad change through.
+func (c *check) endRun(now time.Time) {
+	c.run = checkRun{}
 	c.runs++
-	c.next = now.Add(recheckInterval)
-	if f.verdict != verdict.Unknown {
-		c.failure = f.failure
-	}
-}
-
-// Run sends probes until one succeeds with the change. They go one at a time: in a queue, they could exceed a timeout that suits clients.
-// Call it on a copy, because plans continue meanwhile.
-func (c *Check) Run(ctx context.Context, send Prober) Finding {
-	var failure error
-	failuresWithout := 0
-	began := time.Now()
-	for attempt := range checkAttempts {
-		found := c.probeChange(ctx, send, c.runs+attempt)
-		if found.verdict != verdict.Bad || c.failure != nil {
-			return found
-		}
-		failure = found.failure
-
-		if before := c.without.probe(ctx, send, attempt); before.verdict != verdict.Good && before.clientError() == 0 {
-			failuresWithout++
-		}
-		hangsWithout := failuresWithout > attempt && time.Since(began) > maxBaselineWait
-		if hangsWithout || failuresWithout > checkAttempts/2 {
-			return Finding{}
-		}
-
-		select {
-		case <-time.After(checkPause):
-		case <-ctx.Done():
-			return Finding{}
-		}
-	}
-	return Finding{verdict.Bad, failure}
-}
-
-// probeChange sends a request with the change. A client error is a success, unless it is a breaking one and new.
-func (c *Check) probeChange(ctx context.Context, send Prober, turn int) Finding {
-	found := c.with.probe(ctx, send, turn)
-	if found.clientError() == 0 {
-		return found
-	}
-	isBreaking := c.isSameApplication && slices.Contains(breakingStatuses, found.clientError())
-	if !isBreaking || c.without.probe(ctx, send, turn).clientError() != 0 {
-		return Finding{verdict: verdict.Good}
-	}
-	return found
+	c.next = now.Add(probing.SlowPace)
 }
 
 // clientError returns the status of a 4xx response, or 0.
-func (f Finding) clientError() verdict.ClientError {
-	status, _ := errors.AsType[verdict.ClientError](f.failure)
+func clientError(failure error) verdict.ClientError {
+	status, _ := errors.AsType[verdict.ClientError](failure)
 	return status
-}
-
-// probe sends one request. The droplets take turns.
-func (s side) probe(ctx context.Context, send Prober, turn int) Finding {
-	if len(s.droplets) == 0 {
-		return Finding{}
-	}
-	switch isKnown, failure := send(ctx, s.state, s.droplets[turn%len(s.droplets)]); {
-	case !isKnown:
-		return Finding{}
-	case failure != nil:
-		return Finding{verdict.Bad, failure}
-	}
-	return Finding{verdict: verdict.Good}
 }

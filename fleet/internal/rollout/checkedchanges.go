@@ -5,12 +5,15 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"time"
 
+	"github.com/doproxy/doproxy/internal/model/probing"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// changeKind is a kind of change that gets a Check.
+// changeKind is a kind of change that gets a check.
 type changeKind int
 
 const (
@@ -26,14 +29,14 @@ type checkKey struct {
 	version int64
 }
 
-// UpdateChecks keeps a check for each change in a state that needs one. The change then waits until the caller has run it.
-func (e *Evidence) UpdateChecks(s *inventory.State) {
+// UpdateChecks keeps a check for each change in a state that needs one. The change then waits for the probes of CheckNeeds.
+func (e *Evidence) UpdateChecks(s *inventory.State, now time.Time) {
 	known := e.checks
-	e.checks = map[checkKey]*Check{}
-	keep := func(key checkKey, with, without side) *Check {
+	e.checks = map[checkKey]*check{}
+	keep := func(key checkKey, with, without probing.Target) *check {
 		c := known[key]
 		if c == nil {
-			c = &Check{}
+			c = &check{readyBy: readyBy(s, key, with.Droplets, now)}
 		}
 		c.with = with
 		c.without = without
@@ -47,7 +50,7 @@ func (e *Evidence) UpdateChecks(s *inventory.State) {
 			with := withPool(s, taker)
 			without := withoutMove(s, taker)
 			for key, droplets := range checks {
-				keep(key, side{with, droplets}, without)
+				keep(key, probing.Target{State: with, Droplets: droplets}, without)
 			}
 		}
 		if staged := s.StagedBackends.Get(p.Name); staged.IsProbed(p) && !staged.Applied.IsZero() {
@@ -56,10 +59,40 @@ func (e *Evidence) UpdateChecks(s *inventory.State) {
 			c.isSameApplication = staged.Former.Port == p.Backend.Port
 		}
 	}
+	for _, c := range e.checks {
+		c.update(now)
+	}
 }
 
-// Checks returns the checks of all pools.
-func (e *Evidence) Checks() iter.Seq[*Check] { return maps.Values(e.checks) }
+// readyBy returns until when the droplets of a check that begins now may fail it. Those that have just passed their health check get
+// as long to become ready as in a rollout.
+func readyBy(s *inventory.State, key checkKey, droplets []*inventory.Droplet, now time.Time) time.Time {
+	if key.kind != routeMove {
+		return now
+	}
+	patience := release.TimeToBecomeReady(s.Pools.Get(key.probed))
+	isStarting := func(d *inventory.Droplet) bool { return d.Upstream == nil && now.Sub(d.Served) < patience }
+	if slices.ContainsFunc(droplets, isStarting) {
+		return now.Add(patience)
+	}
+	return now
+}
+
+// CheckNeeds returns the probes that the checks of all pools need, in the same order for the same state.
+func (e *Evidence) CheckNeeds() iter.Seq[probing.Need] {
+	return func(yield func(probing.Need) bool) {
+		for _, key := range slices.SortedFunc(maps.Keys(e.checks), checkKey.compare) {
+			if need, isNeeded := e.checks[key].need(); isNeeded && !yield(need) {
+				return
+			}
+		}
+	}
+}
+
+func (k checkKey) compare(other checkKey) int {
+	return cmp.Or(cmp.Compare(k.pool, other.pool), cmp.Compare(k.kind, other.kind),
+		cmp.Compare(k.probed, other.probed), cmp.Compare(k.version, other.version))
+}
 
 // checkResult returns whether a change still waits for a check, and the failure of the newest check that has one.
 func (e *Evidence) checkResult(kind changeKind, pool string) (isPending bool, failure error) {
@@ -106,12 +139,12 @@ func withPool(s *inventory.State, p *inventory.Pool) *inventory.State {
 }
 
 // withoutMove returns a pool that keeps routes of taker. It gets the claims of taker, so that both are probed with the same URL.
-func withoutMove(s *inventory.State, taker *inventory.Pool) side {
+func withoutMove(s *inventory.State, taker *inventory.Pool) probing.Target {
 	i := slices.IndexFunc(taker.PendingRoutes, func(r inventory.PendingRoute) bool {
 		return r.From != taker.Name && s.Pools.Get(r.From) != nil && len(serving.ServersOfRoutes(s, s.Pools.Get(r.From))) > 0
 	})
 	if i < 0 {
-		return side{}
+		return probing.Target{}
 	}
 
 	keeper := *s.Pools.Get(taker.PendingRoutes[i].From)
@@ -128,12 +161,12 @@ func withoutMove(s *inventory.State, taker *inventory.Pool) side {
 
 	without := withPool(s, &keeper)
 	without.Pools.Delete(taker.Name)
-	return side{without, servers}
+	return probing.Target{State: without, Droplets: servers}
 }
 
 // sidesOfBackendChange returns a pool with its new and its previous backend, as they would be after any maintenance. Both have the new TLS
 // and protocol, which HAProxy's health checks judge.
-func sidesOfBackendChange(s *inventory.State, p *inventory.Pool, staged *inventory.StagedBackend) (with, without side) {
+func sidesOfBackendChange(s *inventory.State, p *inventory.Pool, staged *inventory.StagedBackend) (with, without probing.Target) {
 	changed := *p
 	changed.Backend.Maintenance = nil
 	previous := changed
@@ -142,7 +175,9 @@ func sidesOfBackendChange(s *inventory.State, p *inventory.Pool, staged *invento
 
 	servers := slices.DeleteFunc(slices.Clone(s.PoolServers(p.Name)), func(d *inventory.Droplet) bool { return d.Phase != inventory.Serving })
 	servers = preferHealthy(s, servers)
-	return side{withPool(s, &changed), servers}, side{withPool(s, &previous), servers}
+	with = probing.Target{State: withPool(s, &changed), Droplets: servers}
+	without = probing.Target{State: withPool(s, &previous), Droplets: servers}
+	return with, without
 }
 
 // checksOfMove groups the droplets that would get a pool's routes by pool and generation. A fix must not vouch for the release that it

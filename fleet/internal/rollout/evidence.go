@@ -17,7 +17,7 @@ type Evidence struct {
 	watches  map[string]*release.Watch  // by pool
 	canaries map[string]canaryEvidence  // by pool
 	backends map[string]backendEvidence // by pool
-	checks   map[checkKey]*Check
+	checks   map[checkKey]*check
 }
 
 // Observe adds the samples in a state.

@@ -33,6 +33,7 @@ func Evaluate(pool *draft.Pool, evidence *Evidence, isAtLimit bool) (Target, *dr
 		o.Canary = &history
 	}
 	step := release.Advance(o)
+	pool.Notes.Conditions = append(pool.Notes.Conditions, o.Watch.Conditions(o.Pool)...)
 
 	p := pool.Propose()
 	p.Accept(step)

@@ -7,8 +7,11 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/control"
+	"github.com/doproxy/doproxy/internal/controller/probes"
 	"github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/model/probing"
 	"github.com/doproxy/doproxy/internal/model/serving"
+	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -30,19 +33,21 @@ type step struct {
 // history is the evidence about one step.
 type history struct {
 	clients verdict.Comparison
-	probes  probes
+	probes  probing.Series
 }
 
 type controller struct {
-	probe     Prober
+	scheduler *probes.Scheduler
+	probe     probes.Prober
 	keys      inventory.Keys
 	histories map[step]*history
 }
 
 // New returns the controller for one term of leadership.
-func New(keys inventory.Keys, probe Prober) control.Controller {
+func New(keys inventory.Keys, scheduler *probes.Scheduler, probe probes.Prober) control.Controller {
+	c := &controller{keys: keys, scheduler: scheduler, probe: probe}
 	return control.Controller{
-		Name: "shift", Plan: (&controller{keys: keys, probe: probe}).plan, CallTimeout: verdict.MaxProbeTime,
+		Name: "shift", Plan: c.plan, CallTimeout: verdict.MaxProbeTime,
 		IsUnused:    func(st *inventory.State) bool { return len(shifting(st)) == 0 },
 		MinInterval: 200 * time.Millisecond, RetryMin: 50 * time.Millisecond, RetryMax: 5 * time.Second,
 	}
@@ -65,7 +70,7 @@ func (c *controller) plan(v control.View) (plan control.Plan) {
 	known := c.histories
 	c.histories = map[step]*history{}
 	for _, p := range shifting(v.State) {
-		plan.Next = v.Now.Add(sampleInterval)
+		plan.Next = timing.Sooner(plan.Next, v.Now.Add(sampleInterval))
 		if p.Shift.IsHeld {
 			if serving.CheckDeclared(v.State, p) == nil {
 				plan.Groups = append(plan.Groups, c.write(p, nil, condition.TrafficShifted,
@@ -76,7 +81,7 @@ func (c *controller) plan(v control.View) (plan control.Plan) {
 		key := step{p.Name, p.Shift.Started.UnixNano(), len(p.Shift.Steps)}
 		h, ok := known[key]
 		if !ok {
-			h = &history{clients: verdict.Begin(v.Now, candidate), probes: probes{next: v.Now.Add(2 * sampleInterval)}}
+			h = &history{clients: verdict.Begin(v.Now, candidate)}
 		}
 		h.clients = h.clients.Observe(v.Now, samples(v.State, p))
 		c.histories[key] = h
@@ -84,8 +89,8 @@ func (c *controller) plan(v control.View) (plan control.Plan) {
 		passed, failure := judge(v, p, &h.clients)
 		isQuiet := verdict.Count(h.clients.Canary).Requests < alone.MinRequests
 		if isQuiet && failure == "" {
-			failure = h.probes.rejection(p.Shift.Candidate, v.Now)
-			plan.Calls = append(plan.Calls, h.probes.dueCalls(v, p.Shift, c.probe)...)
+			failure = h.probeRejection(p.Shift.Candidate, v.Now)
+			c.scheduler.Plan(&plan, h.probeNeed(v.State, p.Shift, v.Now), c.probe, v.Now)
 		}
 		switch {
 		case failure != "":

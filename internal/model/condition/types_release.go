@@ -4,6 +4,7 @@ import "github.com/doproxy/doproxy/inventory"
 
 // Types about rollouts, release commands and jobs.
 const (
+	RolloutAwaitsProbe         inventory.EventType = "rollout.awaits_probe"
 	RolloutContainersKilled    inventory.EventType = "rollout.containers_killed"
 	RolloutFailed              inventory.EventType = "rollout.failed"
 	RolloutOutage              inventory.EventType = "rollout.outage"
@@ -33,6 +34,13 @@ const (
 )
 
 var releaseTypes = []Entry{
+	{
+		Type: RolloutAwaitsProbe, Kind: Condition, Severity: Info,
+		Meaning: "New droplets pass their health check but fail a probe, so they get no clients for up to `rollout.min_healthy_time`.",
+		Fix:     "Wait. If the application is still starting, make its health check pass only when it is ready.",
+		Paging:  Paging{AddsImpact: true},
+		Guide:   Guide{Links: []Link{ToLogs, ToReleases}},
+	},
 	{
 		Type: RolloutContainersKilled, Kind: Condition, Severity: Warning,
 		Meaning:  "A rollout in the last hour killed containers that did not exit after their stop signal.",

@@ -24,8 +24,9 @@ func (m *machine) nextDeadline() (next time.Time) {
 
 func (m *machine) rolloutDeadlines() (all []time.Time) {
 	nextSample := m.Now.Add(AnalysisInterval)
+	all = m.Watch.startupDeadlines()
 	if m.Watch.hasBegun() {
-		all = append(all, nextSample, m.Watch.nextRound, m.informedAt())
+		all = append(all, nextSample, m.informedAt())
 	}
 	if m.hasAnalysis() {
 		all = append(all, nextSample)
@@ -62,7 +63,11 @@ func (m *machine) canaryDeadline() (deadline time.Time, applies bool) {
 		return time.Time{}, false
 	}
 	since, isWaiting := DeadlineStart(m.State, m.Pool, m.Rollout)
-	return m.Clock.Deadline(since, time.Duration(m.policy.Canary.Deadline)), !isWaiting
+	within := time.Duration(m.policy.Canary.Deadline)
+	if m.Watch != nil && len(m.Watch.startups) > 0 { // it has become healthy, and may be withheld
+		within += TimeToBecomeReady(m.Pool)
+	}
+	return m.Clock.Deadline(since, within), !isWaiting
 }
 
 // outageDeadline returns when the stored outage fails the rollout.

@@ -24,6 +24,7 @@
 //	judge.go      the one decision about new droplets
 //	health.go     its evidence from boots and health checks; crashes.go stores it
 //	requests.go   its evidence from requests and probes, which watch.go and probes.go collect and responses.go compares
+//	readiness.go  the wait for a first probe, during which a new droplet gets no clients
 //	canary.go     its evidence from canary analysis
 //
 //	group.go      a source and its linked pools, whose templates link.go compares; groupfailure.go rolls them back

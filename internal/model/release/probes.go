@@ -4,59 +4,54 @@ import (
 	"slices"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/probing"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
 
+// minProbeTime is for how long quiet new droplets are probed while they pass.
+const minProbeTime = 6 * time.Second
+
+// ProbeNeed returns the probes that would help to judge the new droplets now.
+func (w *Watch) ProbeNeed(st *inventory.State, p *inventory.Pool, now time.Time) probing.Need {
+	latest, old := reachable(st, p)
+	need := probing.Need{
+		Series:    w.series,
+		Baseline:  probing.Target{State: st, Droplets: old},
+		Starting:  probing.Target{State: st, Droplets: w.awaitingProbe(st, p)},
+		IsWaiting: w.isWaitingForProbes(now),
+	}
+	if w.needsProbes(now) {
+		need.New = probing.Target{State: st, Droplets: latest}
+	}
+	if !w.servesClients(now) {
+		need.Old = need.Baseline
+	}
+	return need
+}
+
+// needsProbes reports whether the new droplets that serve should get another probe.
 func (w *Watch) needsProbes(now time.Time) bool {
 	switch {
-	case now.Before(w.nextRound):
+	case !w.hasBegun():
 		return false
-	case w.endedRounds == 0: // even in a busy pool, because only probes notice a response that stalls
-		return w.rounds < broken.MinIntervals
+	case !w.hasProbeResult: // even in a busy pool, because only probes notice a response that stalls
+		return true
 	case w.servesClients(now):
 		return false
-	case w.rounds < minProbeRounds, w.isInOutage:
+	case now.Sub(w.since) < minProbeTime, w.isInOutage:
 		return true
 	}
-	isUnproven := w.probeFailure != nil && working.Judge(w.probes.latest, now).Verdict != verdict.Good
-	return w.rounds < maxProbeRounds && (w.isFailing(now) || isUnproven)
+	isUnproven := w.probes.Failure != nil && w.judgeProbes(now).Verdict != verdict.Good
+	return w.isFailing(now) || isUnproven
 }
 
-// Probe is one request to a droplet. The caller that sends it sets its outcome.
-type Probe struct {
-	Droplet *inventory.Droplet
-	IsKnown bool
-	Failure error
-}
-
-// Round has the probes that are sent together. The first round of a rollout has only the old droplets.
-type Round struct{ New, Old []Probe }
-
-// IsEmpty reports whether there is nothing to send.
-func (r Round) IsEmpty() bool { return len(r.New)+len(r.Old) == 0 }
-
-// DueProbes returns the probes to send now. The droplets of each side take turns.
-func (w *Watch) DueProbes(st *inventory.State, p *inventory.Pool, now time.Time) Round {
-	take := func(droplets []*inventory.Droplet) (probes []Probe) {
-		for i := 0; i < probesPerRound && len(droplets) > 0; i++ {
-			probes = append(probes, Probe{Droplet: droplets[(w.rounds*probesPerRound+i)%len(droplets)]})
-		}
-		return probes
+// isWaitingForProbes reports whether the rollout cannot continue without further probes.
+func (w *Watch) isWaitingForProbes(now time.Time) bool {
+	if w.isInOutage || !w.hasProbeResult {
+		return true
 	}
-
-	isRoundDue := !w.since.IsZero() && w.needsProbes(now)
-	if w.hasAskedBefore && !isRoundDue {
-		return Round{}
-	}
-
-	switch latest, old := reachable(st, p); {
-	case !w.hasAskedBefore && len(old) > 0:
-		return Round{Old: take(old)}
-	case isRoundDue && len(latest) > 0:
-		return Round{New: take(latest), Old: take(old)}
-	}
-	return Round{}
+	return w.passedBefore() && w.areProbesFailing(now)
 }
 
 // reachable returns the new and the old droplets that pass the leader's own health check.
@@ -76,35 +71,50 @@ func reachable(st *inventory.State, p *inventory.Pool) (latest, old []*inventory
 	return latest, old
 }
 
-// StartProbes records that a round is being sent.
-func (w *Watch) StartProbes(round Round, now time.Time) {
-	w.hasAskedBefore = true
-	if len(round.New) > 0 {
-		w.rounds++
-		w.nextRound = now.Add(AnalysisInterval)
-	}
+// observeProbes summarizes the probes that have ended, except the failures of droplets that were not ready yet.
+func (w *Watch) observeProbes() {
+	counted := slices.DeleteFunc(slices.Clone(w.series.Results()), w.isExcused)
+	w.probes = probing.Summarize(counted)
+	w.hasProbeResult = slices.ContainsFunc(counted, func(r probing.Result) bool { return r.Side != probing.Old })
 }
 
-// EndProbes records the outcome of a round.
-func (w *Watch) EndProbes(round Round, now time.Time) {
-	if len(round.New) == 0 {
-		w.before = countProbes(round.Old)
-		return
-	}
-	w.endedRounds++
-	w.nextRound = now.Add(AnalysisInterval)
-	w.probes.latest = w.probes.latest.Add(now, countProbes(round.New))
-	w.probes.old = w.probes.old.Add(now, countProbes(round.Old))
-	if i := slices.IndexFunc(round.New, func(p Probe) bool { return p.IsKnown && p.Failure != nil }); i >= 0 {
-		w.probeFailure = round.New[i].Failure
-	}
+// probeResponses returns the probes for a comparison. A slow page gets few of them, so one of the old droplets is enough, and so is one
+// failure for a suspicion.
+func (w *Watch) probeResponses() responses {
+	return responses{latest: w.probes.New, old: w.probes.Old, broken: w.probes.Threshold(broken), minOld: 1, minSuspect: 1}
 }
 
-func countProbes(probes []Probe) (sum verdict.Counts) {
-	for _, probe := range probes {
-		if probe.IsKnown {
-			sum = sum.Add(verdict.CountProbe(probe.Failure))
-		}
+// judgeProbes returns whether the new droplets pass their probes. If none has failed, one is enough.
+func (w *Watch) judgeProbes(now time.Time) verdict.Result {
+	threshold := working
+	if w.probes.Failure == nil {
+		threshold.MinRequests = 1
 	}
-	return sum
+	return threshold.Judge(w.probes.New, now)
+}
+
+// passedBefore reports whether the old droplets passed their probes before the change.
+func (w *Watch) passedBefore() bool {
+	before := w.series.Baseline()
+	return before.Requests > 0 && before.Ratio() < down.Ratio
+}
+
+// oldProbes returns the probes of the old droplets since a new one has failed, or their baseline until the first of those has ended.
+func (w *Watch) oldProbes() verdict.Counts {
+	if len(w.probes.Old) == 0 {
+		return w.series.Baseline()
+	}
+	return w.probes.Old.Since(time.Time{})
+}
+
+// areProbesFailing reports whether the last probes of the new droplets failed, and their clients do not outweigh that.
+func (w *Watch) areProbesFailing(now time.Time) bool {
+	return len(w.probeResponses().streak()) > 0 && !w.servesClients(now)
+}
+
+func (w *Watch) haveAllProbesFailed() bool { return w.probes.New.Since(time.Time{}).Ratio() == 1 }
+
+// awaitsResponse reports whether the first probes are still in progress.
+func (w *Watch) awaitsResponse() bool {
+	return !w.hasProbeResult && w.series.IsOpen(probing.Starting, probing.New)
 }

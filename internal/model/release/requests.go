@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/probing"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -12,10 +13,10 @@ import (
 // Clients' requests and probes are judged separately, because a home page that works says nothing about the paths that clients use.
 
 var (
-	// broken is the threshold for new droplets. docs/benchmarks.md shows how often a burst of errors reaches it.
+	// broken is the threshold for new droplets. The scorecard in docs/benchmarks.md shows how often it errs.
 	broken = verdict.Threshold{Ratio: 0.6, MinFailures: 5, MinIntervals: 4, MinRequests: 10, Span: 30 * time.Second}
 	// working is what old droplets must meet to be worth a rollback, and new ones to be proven.
-	working = verdict.Threshold{Ratio: 0.25, MinFailures: 2, MinIntervals: 1, MinRequests: probesPerRound, Span: 30 * time.Second}
+	working = verdict.Threshold{Ratio: 0.25, MinFailures: 2, MinIntervals: 1, MinRequests: 3, Span: 30 * time.Second}
 	// down finds a site that fails most of its requests.
 	down = verdict.Threshold{Ratio: 0.5, MinFailures: 5, MinIntervals: 2, MinRequests: 5, Span: 30 * time.Second}
 	// useless finds old droplets that fail nearly every request.
@@ -29,11 +30,16 @@ const (
 	maxSuspicion = 90 * time.Second
 	// maxSimilarRise keeps a site that failed half of its requests from being similar to one that fails all.
 	maxSimilarRise = 0.25
+	// fewClients is how many of the clients' requests must fail to confirm failing probes.
+	fewClients = 3
 )
 
 // judgeRequests compares the requests and probes of the new droplets with those of the old ones.
 func (m *machine) judgeRequests() Decision {
 	w := m.Watch
+	if w.hasStartup(neverReady) && !m.IsFrozen {
+		return w.rejection(ProbesFail, w.describeProbes(m.Now))
+	}
 	if !w.hasBegun() {
 		return Decision{}
 	}
@@ -108,11 +114,11 @@ func (w *Watch) judge(now time.Time, s situation) Decision {
 
 	switch {
 	case byClients == worse:
-		return Decision{Verdict: Bad, Reason: RequestsFail, Message: clients.describe(now), Log: w.log}
+		return w.rejection(RequestsFail, clients.describe(now))
 	case byProbes == worse && clients.streak().Since(w.since).Failures >= broken.MinRequests: // what clients got matters more
-		return Decision{Verdict: Bad, Reason: RequestsFail, Message: clients.describeSince(clients.streak()[0].Time), Log: w.log}
+		return w.rejection(RequestsFail, clients.describeSince(clients.streak()[0].Time))
 	case byProbes == worse:
-		return Decision{Verdict: Bad, Reason: ProbesFail, Message: w.describeProbes(now), Log: w.log}
+		return w.rejection(ProbesFail, w.describeProbes(now))
 	case byClients == shared:
 		return Decision{Verdict: Outage, Reason: RequestsFail, Message: "the old droplets fail too: " + clients.describe(now), Log: w.log}
 	case byProbes == shared:
@@ -133,6 +139,10 @@ func (w *Watch) judge(now time.Time, s situation) Decision {
 	return decision
 }
 
+func (w *Watch) rejection(reason Reason, evidence string) Decision {
+	return Decision{Verdict: Bad, Reason: reason, Message: evidence + w.startupHint(), Log: w.log}
+}
+
 // compareProbes returns what probes show. Clients' successes outweigh them: enough of those void the probes, and fewer postpone them.
 func (w *Watch) compareProbes(now time.Time, s situation) comparison {
 	if w.servesClients(now) {
@@ -143,22 +153,36 @@ func (w *Watch) compareProbes(now time.Time, s situation) comparison {
 		return harmless
 	}
 
-	found := w.probes.compare(now, 0, s.hasBaseline)
-	isOldFailing := w.probes.old.Since(w.since).Ratio() >= working.Ratio
+	found := w.probeResponses().compare(now, 0, s.hasBaseline)
+	isOldFailing := w.oldProbes().Ratio() >= working.Ratio
 	hasWorked := w.passedBefore() || s.isInOutage // without a first probe, nothing shows that this path ever did
 	mayBeShared := found == suspect && isOldFailing
 	failsOnBoth := found == shared || mayBeShared
 	switch {
 	case found == harmless, failsOnBoth && !hasWorked:
 		return harmless
-	case w.mayServeClients() && now.Sub(w.since) < maxSuspicion:
+	case now.Sub(w.since) >= maxSuspicion:
+		return found
+	case w.mayServeClients(), found == worse && w.mayClientsDisagree():
 		return suspect
 	}
 	return found
 }
 
+// mayClientsDisagree reports whether clients could still show that they do not need the page on which the probes fail.
+func (w *Watch) mayClientsDisagree() bool {
+	if !w.haveOldClients() || w.isStalling() {
+		return false
+	}
+	all := w.clients.Subject.Since(time.Time{})
+	return all.Failures < fewClients || all.Ratio() < broken.Ratio
+}
+
+// haveOldClients reports whether the old droplets have had a client since the watch began.
+func (w *Watch) haveOldClients() bool { return w.clients.Stable.Requests > 0 }
+
 func (w *Watch) describeProbes(now time.Time) string {
-	return fmt.Sprintf("%s, in probes of %s", w.probes.describe(now), w.probeFailure)
+	return fmt.Sprintf("%s, in probes of %s", w.probeResponses().describe(now), w.probes.Failure)
 }
 
 // servesClients reports whether enough of the clients' requests succeed to make probes irrelevant.
@@ -178,7 +202,9 @@ func (w *Watch) areOldBroken(now time.Time) bool {
 	if clients.Verdict == verdict.Bad {
 		return true
 	}
-	return clients.Counts.Requests == clients.Counts.Failures && useless.Judge(w.probes.old, now).Verdict == verdict.Bad
+	probes := w.oldProbes()
+	doProbesFail := probes.Failures >= probing.MaxBaseline && probes.Ratio() >= useless.Ratio
+	return clients.Counts.Requests == clients.Counts.Failures && doProbesFail
 }
 
 // result returns what is known about the requests of new droplets that were not rejected.
@@ -190,9 +216,9 @@ func (w *Watch) result(now time.Time, s situation) *inventory.GuardResult {
 		return &inventory.GuardResult{Verdict: inventory.VerdictInconclusive, Message: message}
 	}
 	clients := working.Judge(w.clients.Subject, now)
-	probes := working.Judge(w.probes.latest, now)
+	probes := w.judgeProbes(now)
 	clientsDown := down.Judge(w.clients.Subject, now)
-	probesDown := down.Judge(w.probes.latest, now)
+	probesDown := w.probes.Threshold(down).Judge(w.probes.New, now)
 	// The probed path may always have failed. Probes count if it has not, or if they confirm the outage that a rollback was to end.
 	wasToEndOutage := s.isRollback && s.errorsBefore >= down.Ratio
 	doProbesCount := (w.passedBefore() || wasToEndOutage) && !w.mayServeClients()
@@ -204,7 +230,7 @@ func (w *Watch) result(now time.Time, s situation) *inventory.GuardResult {
 	case clients.Verdict == verdict.Bad:
 		return &inventory.GuardResult{Verdict: inventory.VerdictFailed, Message: clients.Counts.String()}
 	case w.isStalling():
-		return unverified("probes failed (" + w.probeFailure.Error() + ")")
+		return unverified("probes failed (" + w.probes.Failure.Error() + ")")
 	case w.hasStoppedWaiting(now, s):
 		return unverified("many of its requests have had no response yet")
 	case clients.Verdict == verdict.Good:
@@ -214,10 +240,10 @@ func (w *Watch) result(now time.Time, s situation) *inventory.GuardResult {
 	case probes.Verdict == verdict.Good:
 		return passed(probes.Counts.String() + " (probes)")
 	case probesDown.Verdict == verdict.Bad && doProbesCount:
-		message := fmt.Sprintf("%s, in probes of %s", probesDown.Counts, w.probeFailure)
+		message := fmt.Sprintf("%s, in probes of %s", probesDown.Counts, w.probes.Failure)
 		return &inventory.GuardResult{Verdict: inventory.VerdictFailed, Message: message, IsOutage: true}
-	case w.probeFailure != nil:
-		return unverified("it got too few requests, and probes failed (" + w.probeFailure.Error() + ")")
+	case w.probes.Failure != nil:
+		return unverified("it got too few requests, and probes failed (" + w.probes.Failure.Error() + ")")
 	}
 	return unverified("it got too few requests, and could not be probed")
 }

@@ -18,7 +18,13 @@ const (
 )
 
 // responses are the outcomes of one kind of request, on the new droplets and on the old ones.
-type responses struct{ latest, old verdict.Window }
+type responses struct {
+	latest, old verdict.Window
+
+	broken     verdict.Threshold // for the new droplets
+	minOld     int64             // how many requests to the old droplets a comparison takes
+	minSuspect int64             // how many failures postpone a verdict
+}
 
 // compare judges the requests since the new droplets began to fail. The old ones' earlier successes are not enough to blame them,
 // because a database outage may have begun since.
@@ -28,10 +34,10 @@ func (r responses) compare(now time.Time, errorsBefore float64, hasBaseline bool
 		return harmless
 	}
 	began := streak[0].Time
-	result := broken.Judge(r.latest, now)
+	result := r.broken.Judge(r.latest, now)
 	recentOld := r.old.Since(began)
 	isBroken := result.Verdict == verdict.Bad
-	isComparable := isBroken && recentOld.Requests >= working.MinRequests
+	isComparable := isBroken && recentOld.Requests >= r.minOld
 
 	// Old droplets that had errors before still count as working, while they fail as they did and the new ones fail far more.
 	isFailing := func(old verdict.Counts) bool {
@@ -52,7 +58,7 @@ func (r responses) compare(now time.Time, errorsBefore float64, hasBaseline bool
 		return harmless
 	case isComparable && isOldFailing:
 		return shared
-	case now.Sub(began) < maxSuspicion && streak.Since(began).Failures >= working.MinFailures:
+	case now.Sub(began) < maxSuspicion && streak.Since(began).Failures >= r.minSuspect:
 		return suspect
 	}
 	return harmless
@@ -79,7 +85,7 @@ func (r responses) streak() verdict.Window {
 
 // describe returns the numbers by which the new droplets were judged.
 func (r responses) describe(now time.Time) string {
-	return r.describeSince(broken.Judge(r.latest, now).Start)
+	return r.describeSince(r.broken.Judge(r.latest, now).Start)
 }
 
 func (r responses) describeSince(start time.Time) string {

@@ -33,7 +33,7 @@ func TestUnansweredRequests(t *testing.T) {
 	} {
 		w := newWatch(time.Unix(1_800_000_000, 0))
 		now := w.since.Add(modelRollout)
-		w.probes.latest = w.probes.latest.Add(now, verdict.Counts{Requests: probesPerRound})
+		w.probes.New = w.probes.New.Add(now, verdict.Counts{Requests: 3})
 		w.clients.Stable = test.old
 		w.clients.Canary = test.latest
 		if got := w.judge(now, test.situation).Verdict; got != test.want {
@@ -77,7 +77,7 @@ func TestGuardWaitsUntilAbandonedRequestIsCounted(t *testing.T) {
 		now := w.since.Add(test.after)
 		w.observeTotals(map[string]inventory.PoolSample{"lb-1": {InFlight: 1, Generations: map[int64]sample{newKey: open}}}, w.since)
 		w.observeTotals(map[string]inventory.PoolSample{"lb-1": {Generations: map[int64]sample{newKey: test.totals}}}, now)
-		w.probes.latest = w.probes.latest.Add(now, verdict.Counts{Requests: probesPerRound})
+		w.probes.New = w.probes.New.Add(now, verdict.Counts{Requests: 3})
 
 		if got := w.judge(now, deploy).Verdict; got != test.want {
 			t.Errorf("%s: got verdict %d, want %d", name, got, test.want)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/fleet/analysis"
+	"github.com/doproxy/doproxy/internal/model/probing"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -14,11 +15,6 @@ import (
 const (
 	// AnalysisInterval is how often evidence is collected and judged. It matches the nodes' sampling interval.
 	AnalysisInterval = 2 * time.Second
-
-	// The new and the old droplets each get minProbeRounds rounds of probes, and up to maxProbeRounds until the probes decide.
-	probesPerRound = 3
-	minProbeRounds = 3
-	maxProbeRounds = int(maxSuspicion / AnalysisInterval)
 
 	// oldKey and newKey stand for generations in the samples that a watch compares.
 	oldKey, newKey = 0, 1
@@ -64,15 +60,11 @@ type Watch struct {
 	mayBeCounted bool      // a client has just left, and its node may yet count that as a failure
 	oldWaiting   int64     // like waiting, of the old droplets
 
-	// before are the probes of the old droplets before a new one served.
-	before       verdict.Counts
-	probes       responses
-	probeFailure error // the last one of a new droplet
-	// Rounds overlap, so that a release that hangs is rejected after one timeout.
-	rounds, endedRounds int
-	nextRound           time.Time
-	hasAskedBefore      bool
-	isInOutage          bool
+	series         *probing.Series
+	probes         probing.Evidence   // of the results that count
+	hasProbeResult bool               // one of those is of a new droplet, even if its outcome is unknown
+	startups       map[string]startup // by droplet
+	isInOutage     bool
 
 	log          []string // of a new droplet, while requests fail
 	isReadingLog bool
@@ -103,6 +95,7 @@ func (w *Watch) Observe(st *inventory.State, p *inventory.Pool, now time.Time) *
 	}
 	w.clients = w.clients.Observe(now, samples)
 	w.observeTotals(samples, now)
+	w.observeStartups(st, p, now)
 	return w
 }
 
@@ -114,12 +107,19 @@ func (w *Watch) isOver(subject string, r *inventory.Rollout) bool {
 // hasBegun reports whether a new droplet has served. w may be nil.
 func (w *Watch) hasBegun() bool { return w != nil && !w.since.IsZero() }
 
-// next returns an empty watch. It keeps the first probes of w, which may be nil, unless another rollout has begun.
+// next returns an empty watch. It keeps the baseline and the starting droplets of w, which may be nil, unless another rollout has begun.
+// The end of an outage does not renew the budget of probes.
 func (w *Watch) next(subject string, r *inventory.Rollout, now time.Time) *Watch {
-	next := &Watch{subject: subject, clients: verdict.Begin(now, newKey)}
-	if w != nil && (w.subject == subject || r.Phase == inventory.RolloutComplete) {
-		next.before = w.before
-		next.hasAskedBefore = w.hasAskedBefore
+	next := &Watch{subject: subject, clients: verdict.Begin(now, newKey), series: new(probing.Series), startups: map[string]startup{}}
+	if w == nil || w.subject != subject && r.Phase != inventory.RolloutComplete {
+		return next
+	}
+
+	next.series = w.series
+	next.startups = w.startups
+	next.series.ClearResults()
+	if w.subject != subject {
+		next.series.RenewBudget()
 	}
 	return next
 }
@@ -155,29 +155,30 @@ func splitSample(st *inventory.State, r *inventory.Rollout, sample inventory.Poo
 	return sample
 }
 
-func (w *Watch) clientResponses() responses { return responses{w.clients.Subject, w.clients.Baseline} }
-
-// passedBefore reports whether the old droplets passed their probes before a new one served.
-func (w *Watch) passedBefore() bool { return w.before.Requests > 0 && w.before.Ratio() < down.Ratio }
+func (w *Watch) clientResponses() responses {
+	return responses{latest: w.clients.Subject, old: w.clients.Baseline, broken: broken, minOld: working.MinRequests, minSuspect: working.MinFailures}
+}
 
 // isFailing reports whether the new droplets' last requests failed.
 func (w *Watch) isFailing(now time.Time) bool {
-	areProbesFailing := len(w.probes.streak()) > 0 && !w.servesClients(now)
-	return len(w.clientResponses().streak()) > 0 || areProbesFailing
+	return len(w.clientResponses().streak()) > 0 || w.areProbesFailing(now)
 }
-
-// awaitsResponse reports whether the first probes are still in progress.
-func (w *Watch) awaitsResponse() bool { return w.rounds > 0 && w.endedRounds == 0 }
 
 // isStalling reports whether the last probes stalled, in which case the clients' successes may not be real.
 func (w *Watch) isStalling() bool {
-	return errors.Is(w.probeFailure, verdict.ErrStalled) && len(w.probes.streak()) > 0
+	return errors.Is(w.probes.Failure, verdict.ErrStalled) && len(w.probeResponses().streak()) > 0
 }
 
 // DueLog returns the droplet whose log to read now, or nil. It is read from the first failures on, so that no rollback waits for it.
 func (w *Watch) DueLog(st *inventory.State, p *inventory.Pool, now time.Time) *inventory.Droplet {
 	isDue := !w.isReadingLog && !now.Before(w.nextLog)
-	if !isDue || !w.isFailing(now) || p.Template.Container == nil {
+	if !isDue || p.Template.Container == nil {
+		return nil
+	}
+	if last, isFailing := w.startupFailure(); isFailing {
+		return st.Droplets.Get(last.Droplet)
+	}
+	if !w.isFailing(now) {
 		return nil
 	}
 	latest, _ := reachable(st, p)

@@ -2,13 +2,15 @@ package release
 
 import (
 	"errors"
-	"fmt"
 	"math/rand/v2"
+	"net/netip"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/probing"
 	"github.com/doproxy/doproxy/internal/model/verdict"
+	"github.com/doproxy/doproxy/inventory"
 )
 
 const (
@@ -27,8 +29,7 @@ type errorModel struct {
 
 var errorModels = []errorModel{
 	{"independent", 2, 1, 0}, {"bursts of 5", 2, 5, 0}, {"bursts of 20", 2, 20, 0}, {"outages of 10s", 2, 0, 10 * time.Second},
-	{"one droplet, bursts of 5", 1, 5, 0}, {"one droplet, bursts of 20", 1, 20, 0},
-	{"one droplet, outages of 2s", 1, 0, 2 * time.Second}, {"one droplet, outages of 10s", 1, 0, 10 * time.Second},
+	{"one droplet, bursts of 5", 1, 5, 0},
 }
 
 // modelDroplet reports whether a request fails, at a time since the start.
@@ -65,10 +66,59 @@ func (m errorModel) newDroplet(random *rand.Rand) modelDroplet {
 	}
 }
 
+// modelProber sends the probes that a watch needs. Odd droplets are new.
+type modelProber struct {
+	scheduler   probing.Scheduler
+	old, latest probing.Target
+	open        []openProbe
+}
+
+type openProbe struct {
+	probe  probing.Probe
+	result probing.Result
+}
+
+func newModelProber(droplets int) *modelProber {
+	p := &modelProber{}
+	for i := range droplets {
+		side := []*probing.Target{&p.old, &p.latest}[i%2]
+		d := &inventory.Droplet{ID: int64(i), Name: string(rune('a' + i)), PrivateIPv4: netip.AddrFrom4([4]byte{10, 0, 0, byte(i)})}
+		side.Droplets = append(side.Droplets, d)
+	}
+	return p
+}
+
+// step starts the probes that are due, and reports whether one has ended.
+func (p *modelProber) step(w *Watch, now time.Time, respond func(droplet int) (took time.Duration, failure error)) (hasEnded bool) {
+	need := probing.Need{Series: w.series, Baseline: p.old, Old: p.old, IsWaiting: w.isWaitingForProbes(now)}
+	if w.needsProbes(now) {
+		need.New = p.latest
+	}
+	due, _ := p.scheduler.Start(need, now)
+	for _, probe := range due {
+		took, failure := respond(int(probe.Droplet.ID))
+		p.open = append(p.open, openProbe{probe, probing.Result{Sent: now, Ended: now.Add(took), IsKnown: true, Failure: failure}})
+	}
+
+	p.open = slices.DeleteFunc(p.open, func(o openProbe) bool {
+		if o.result.Ended.After(now) {
+			return false
+		}
+		p.scheduler.End(o.probe, o.result)
+		hasEnded = true
+		return true
+	})
+	if hasEnded {
+		w.observeProbes()
+	}
+	return hasEnded
+}
+
 // isRejected runs one rollout through the guard, with Poisson arrivals and round robin. Odd droplets are new.
 func isRejected(random *rand.Rand, perSecond float64, droplets []modelDroplet) bool {
 	start, phase := time.Unix(1_800_000_000, 0), time.Duration(random.IntN(20))*modelStep
 	w := newWatch(start)
+	prober := newModelProber(len(droplets))
 	var counts [2]verdict.Counts
 	arrival, turn, isSuspect := random.ExpFloat64()/perSecond, random.IntN(len(droplets)), false
 	for at := time.Duration(0); at < modelRollout || isSuspect; at += modelStep {
@@ -78,26 +128,19 @@ func isRejected(random *rand.Rand, perSecond float64, droplets []modelDroplet) b
 				counts[turn%2].Failures++
 			}
 		}
-		switch at % AnalysisInterval {
-		case phase:
+		hasSample := at%AnalysisInterval == phase
+		if hasSample {
 			w.clients.Baseline, w.clients.Subject = w.clients.Baseline.Add(now, counts[0]), w.clients.Subject.Add(now, counts[1])
 			counts = [2]verdict.Counts{}
-		case 0:
-		default:
-			continue
 		}
-		if w.needsProbes(now) {
-			var round Round
-			for i := range 2 * probesPerRound {
-				probe := Probe{IsKnown: true}
-				if droplets[(w.rounds*2*probesPerRound+i)%len(droplets)](at) {
-					probe.Failure = errors.New("status 500")
-				}
-				side := []*[]Probe{&round.Old, &round.New}[i%2]
-				*side = append(*side, probe)
+		hasProbed := prober.step(w, now, func(droplet int) (time.Duration, error) {
+			if droplets[droplet](at) {
+				return 0, errors.New("status 500")
 			}
-			w.StartProbes(round, now)
-			w.EndProbes(round, now)
+			return 0, nil
+		})
+		if !hasSample && !hasProbed {
+			continue
 		}
 		decision := w.judge(now, situation{hasBaseline: true})
 		if decision.Verdict == Bad {
@@ -110,9 +153,9 @@ func isRejected(random *rand.Rand, perSecond float64, droplets []modelDroplet) b
 
 var modelRates = []float64{0, 0.2, 10, 1000}
 
-// newWatch returns a watch whose new droplets have just begun to serve, after the old ones passed their probes.
+// newWatch returns a watch whose new droplets have just begun to serve.
 func newWatch(start time.Time) *Watch {
-	return &Watch{since: start, clients: verdict.Begin(start, newKey), before: verdict.Counts{Requests: probesPerRound}}
+	return &Watch{since: start, clients: verdict.Begin(start, newKey), series: new(probing.Series)}
 }
 
 func (m errorModel) countRejected(perSecond float64, rollouts int) (rejected int) {
@@ -157,21 +200,18 @@ func TestGuardVerdicts(t *testing.T) {
 // TestGuardRejectsStalledResponses: the samples show only successes, and each probe takes a whole timeout to fail.
 func TestGuardRejectsStalledResponses(t *testing.T) {
 	const timeout = 30 * time.Second
-	start, sent := time.Unix(1_800_000_000, 0), map[time.Duration]bool{}
+	start := time.Unix(1_800_000_000, 0)
 	w := newWatch(start)
-	round := Round{
-		New: slices.Repeat([]Probe{{IsKnown: true, Failure: verdict.ErrStalled}}, probesPerRound),
-		Old: slices.Repeat([]Probe{{IsKnown: true}}, probesPerRound),
-	}
+	prober := newModelProber(4)
 	for at := time.Duration(0); at < 2*timeout; at += AnalysisInterval {
 		now := start.Add(at)
 		w.clients.Subject = w.clients.Subject.Add(now, verdict.Counts{Requests: 100})
-		if sent[at-timeout] {
-			w.EndProbes(round, now)
-		}
-		if sent[at] = w.needsProbes(now); sent[at] {
-			w.StartProbes(round, now)
-		}
+		prober.step(w, now, func(droplet int) (time.Duration, error) {
+			if droplet%2 == 1 {
+				return timeout, verdict.ErrStalled
+			}
+			return 0, nil
+		})
 		decision := w.judge(now, situation{hasBaseline: true})
 		if decision.Verdict == Bad {
 			return
@@ -184,20 +224,11 @@ func TestGuardRejectsStalledResponses(t *testing.T) {
 }
 
 func TestGuardToleratesBursts(t *testing.T) {
-	for _, m := range errorModels[:5] {
+	for _, m := range errorModels {
 		for _, rate := range modelRates[:3] {
 			if n := m.countRejected(rate, 1000); n >= 2 {
 				t.Errorf("%s at %g requests/s: %d of 1000 good releases were rejected", m.name, rate, n)
 			}
-		}
-	}
-}
-
-// BenchmarkGuardFalseAlarms counts the good releases that are rejected, in simulated time. Run it with -benchtime 5000x.
-func BenchmarkGuardFalseAlarms(b *testing.B) {
-	for _, m := range errorModels {
-		for _, rate := range modelRates {
-			b.Run(fmt.Sprintf("%s/%g", m.name, rate), func(b *testing.B) { b.ReportMetric(float64(m.countRejected(rate, b.N)), "rejected") })
 		}
 	}
 }

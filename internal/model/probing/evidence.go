@@ -1,0 +1,51 @@
+package probing
+
+import (
+	"time"
+
+	"github.com/doproxy/doproxy/internal/model/verdict"
+)
+
+const (
+	// A droplet that hangs fails only one probe in each timeout. SlowFailures are therefore enough for a verdict once failing probes have
+	// waited for SlowFailureTime together.
+	SlowFailures    = 2
+	SlowFailureTime = 20 * time.Second
+)
+
+// Evidence is what some results say about the two sides of a change.
+type Evidence struct {
+	New, Old verdict.Window
+	// Failure is the last one of a new droplet, or nil.
+	Failure error
+
+	waited time.Duration // by the failed probes of new droplets since the last success
+}
+
+// Summarize returns the evidence in some results, which are in the order in which they ended. Starting droplets count as new.
+func Summarize(results []Result) (e Evidence) {
+	for _, r := range results {
+		if r.Side == Old {
+			e.Old = e.Old.Add(r.Ended, r.counts())
+			continue
+		}
+
+		e.New = e.New.Add(r.Ended, r.counts())
+		if r.HasFailed() {
+			e.Failure = r.Failure
+			e.waited += r.Ended.Sub(r.Sent)
+		} else if r.IsKnown {
+			e.waited = 0
+		}
+	}
+	return e
+}
+
+// Threshold returns a threshold for the new droplets, which needs fewer failures than usual if those are slow.
+func (e Evidence) Threshold(usual verdict.Threshold) verdict.Threshold {
+	if e.waited >= SlowFailureTime {
+		usual.MinFailures = SlowFailures
+		usual.MinIntervals = 1
+	}
+	return usual
+}

@@ -1,0 +1,218 @@
+package release
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/model/lists"
+	"github.com/doproxy/doproxy/internal/model/probing"
+	"github.com/doproxy/doproxy/internal/model/verdict"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// An application may become ready after its health check passes, as with nginx in front of it. While the old droplets can do the work,
+// a new one therefore stays Booting, and so gets no clients, until it has passed a probe or TimeToBecomeReady is over.
+
+// startupState is how far a new droplet that passes its health check is from getting clients.
+type startupState int
+
+const (
+	awaitingProbe startupState = iota // it is withheld, and its failed probes do not count yet
+	admitted                          // it may serve, and its failed probes say nothing about the release
+	letThrough                        // it may serve, although its probes fail
+	neverReady                        // it is withheld until the judge has rejected its release
+)
+
+// startup is the state of one such droplet.
+type startup struct {
+	state    startupState
+	deadline time.Time
+}
+
+// TimeToBecomeReady returns for how long failing probes keep clients away from a pool's new droplets. That ends before the rollout stalls.
+func TimeToBecomeReady(p *inventory.Pool) time.Duration {
+	return min(time.Duration(p.RolloutWithDefaults().MinHealthyTime), maxPatience(p))
+}
+
+// Withholds reports whether a booting droplet must not serve yet, although it passes its health check. w may be nil.
+func (w *Watch) Withholds(d *inventory.Droplet) bool {
+	if w == nil {
+		return false
+	}
+	s, isKnown := w.startups[d.Name]
+	return isKnown && (s.state == awaitingProbe || s.state == neverReady)
+}
+
+// observeStartups advances each new droplet that passes its health check and does not serve yet.
+func (w *Watch) observeStartups(st *inventory.State, p *inventory.Pool, now time.Time) {
+	maps.DeleteFunc(w.startups, func(name string, _ startup) bool { return st.Droplets.Get(name) == nil })
+
+	r := CurrentRollout(st, p)
+	mayWithhold := w.mayWithhold(st, p, now)
+	var overdue []string
+	for _, d := range st.PoolDroplets(p.Name) {
+		_, isKnown := w.startups[d.Name]
+		if !isKnown && mayWithhold && isStarting(st, r, d) {
+			w.startups[d.Name] = startup{deadline: now.Add(TimeToBecomeReady(p))}
+		}
+		if !w.Withholds(d) {
+			continue
+		}
+
+		s := w.startups[d.Name]
+		switch {
+		case w.hasPassedProbe(d), d.Phase != inventory.Booting:
+			s.state = admitted
+		case mayWithhold && now.Before(s.deadline):
+		case !isUpOnLeader(st, d): // the probes may fail because of the leader's network
+			s.state = admitted
+		default:
+			s.state = letThrough
+			overdue = append(overdue, d.Name)
+		}
+		w.startups[d.Name] = s
+	}
+	w.observeProbes()
+
+	if mayWithhold && w.failsWithoutClients(now) {
+		for _, name := range overdue {
+			w.startups[name] = startup{state: neverReady}
+		}
+	}
+}
+
+// mayWithhold reports whether clients lose nothing while new droplets wait for a probe.
+func (w *Watch) mayWithhold(st *inventory.State, p *inventory.Pool, now time.Time) bool {
+	r := CurrentRollout(st, p)
+	switch {
+	case IsInProgress(r) && (IsRollback(st, r) || !IsRunning(r)), r.Outage != nil:
+		return false
+	case w.haveAllProbesFailed() && w.hasServedClients(): // they do not need the page that the probes request
+		return false
+	case !w.passedBefore(), working.Judge(w.probes.Old, now).Verdict == verdict.Bad:
+		return false
+	case down.Judge(w.clients.Baseline, now).Verdict == verdict.Bad: // the release may be the fix
+		return false
+	}
+	return canCarryLoad(st, p)
+}
+
+// canCarryLoad reports whether as many droplets work as a pool needs. A rollout that also resizes it needs no more than it had.
+func canCarryLoad(st *inventory.State, p *inventory.Pool) bool {
+	latest, old := reachable(st, p)
+	working := 0
+	for _, d := range slices.Concat(latest, old) {
+		if d.Phase == inventory.Serving && !d.IsEjected() {
+			working++
+		}
+	}
+	return working >= max(1, min(p.Desired, st.StableDesired(p)))
+}
+
+// isStarting reports whether a new droplet does not serve yet, and passes its health check on some node.
+func isStarting(st *inventory.State, r *inventory.Rollout, d *inventory.Droplet) bool {
+	if d.Phase != inventory.Booting || d.IsRestarting() || !IsNew(st, r, d) {
+		return false
+	}
+	return slices.ContainsFunc(st.SortedNodes(), func(n *inventory.Node) bool { return n.Health(d).Health == inventory.Up })
+}
+
+func isUpOnLeader(st *inventory.State, d *inventory.Droplet) bool {
+	self := st.Nodes.Get(st.Leader.Name)
+	return self != nil && self.Health(d).Health == inventory.Up
+}
+
+// hasPassedProbe reports whether a droplet's last probe has not failed. One that cannot be sent, as in maintenance, withholds nothing.
+func (w *Watch) hasPassedProbe(d *inventory.Droplet) bool {
+	last, hasEnded := w.series.LastResult(d.Name)
+	return hasEnded && !last.HasFailed()
+}
+
+// failsWithoutClients reports whether the probes reject a release that has never served, and no client could show that they are wrong.
+func (w *Watch) failsWithoutClients(now time.Time) bool {
+	if w.hasBegun() || w.haveOldClients() {
+		return false
+	}
+	return w.probeResponses().compare(now, 0, true) == worse
+}
+
+// isExcused reports whether a probe failed on a droplet that has become ready since, or still may.
+func (w *Watch) isExcused(r probing.Result) bool {
+	state := w.startups[r.Droplet].state
+	return r.Side == probing.Starting && r.HasFailed() && (state == awaitingProbe || state == admitted)
+}
+
+// awaitingProbe returns the droplets that are withheld until they pass a probe.
+func (w *Watch) awaitingProbe(st *inventory.State, p *inventory.Pool) (all []*inventory.Droplet) {
+	for _, d := range st.PoolDroplets(p.Name) {
+		if w.Withholds(d) && w.startups[d.Name].state == awaitingProbe {
+			all = append(all, d)
+		}
+	}
+	return all
+}
+
+// hasStartup reports whether a droplet is in a state. w may be nil.
+func (w *Watch) hasStartup(state startupState) bool {
+	if w == nil {
+		return false
+	}
+	for _, s := range w.startups {
+		if s.state == state {
+			return true
+		}
+	}
+	return false
+}
+
+// startupDeadlines returns when the droplets that await a probe stop being withheld. w may be nil.
+func (w *Watch) startupDeadlines() (all []time.Time) {
+	if w == nil {
+		return nil
+	}
+	for _, s := range w.startups {
+		if s.state == awaitingProbe {
+			all = append(all, s.deadline)
+		}
+	}
+	return all
+}
+
+// startupFailure returns the last probe of a droplet that is withheld because it has failed, if there is one. w may be nil.
+func (w *Watch) startupFailure() (probing.Result, bool) {
+	if w == nil {
+		return probing.Result{}, false
+	}
+	for name, s := range lists.ByKey(w.startups) {
+		if last, _ := w.series.LastResult(name); s.state == awaitingProbe && last.HasFailed() {
+			return last, true
+		}
+	}
+	return probing.Result{}, false
+}
+
+// Conditions says why new droplets that pass their health check get no clients. w may be nil.
+func (w *Watch) Conditions(p *inventory.Pool) []inventory.Condition {
+	last, isFailing := w.startupFailure()
+	if !isFailing {
+		return nil
+	}
+	return []inventory.Condition{{
+		Key: "probe " + p.Name, Type: condition.RolloutAwaitsProbe, Pool: p.Name,
+		Message: fmt.Sprintf("the new droplets of pool %s pass their health check but fail a probe (%s), "+
+			"so the old ones keep all clients for up to %s", p.Name, last.Failure, TimeToBecomeReady(p)),
+		Fix: "if the application is still starting, its health check passes too early",
+	}}
+}
+
+// startupHint returns what to add to the rejection of a release whose droplets have not passed a probe since they started, or "".
+func (w *Watch) startupHint() string {
+	wasWithheld := w.hasStartup(letThrough) || w.hasStartup(neverReady)
+	if !wasWithheld || !w.haveAllProbesFailed() {
+		return ""
+	}
+	return "; if the application was still starting, its health check passes too early: correct that, or raise rollout.min_healthy_time"
+}
