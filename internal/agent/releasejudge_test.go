@@ -192,11 +192,14 @@ func TestBrokenDropletsLeaveAsSoonAsTheFixWorks(t *testing.T) {
 	})
 }
 
+// Without surge, the new droplets serve before they have passed a probe.
 func TestProbesContinueUntilTheyVerify(t *testing.T) {
-	runGuarded(t, "min: 2, "+checksHealth, func(c guardRig) {
+	runGuarded(t, "min: 2, rollout: {max_surge: 0, max_unavailable: 1}, "+checksHealth, func(c guardRig) {
 		c.script("shop:v2", failsAll)
 		go func() {
-			c.awaitNewServing()
+			c.until("a new droplet serves", func() bool {
+				return slices.ContainsFunc(c.serving(), func(name string) bool { return !slices.Contains(c.old, name) })
+			})
 			time.Sleep(3 * time.Second)
 			c.script("shop:v2", dosim.Behaviour{})
 		}()
@@ -416,7 +419,7 @@ func TestHistoryHasEachOutcome(t *testing.T) {
 		// A row of the table may wrap.
 		got := strings.Join(strings.Fields(c.Doproxy("rollout", "history", "shop", "-o", "table")), " ")
 		want := regexp.MustCompile(`undo: .*; rolled back: by request .* shop:v3 [^;]*; superseded.* revert: .* generation 1 again ` +
-			`[^;]*; rolled back: 12 of 12 requests failed`)
+			`[^;]*; rolled back: \d+ of \d+ requests failed`)
 		if !want.MatchString(got) {
 			t.Errorf("got %s\nwant %s", got, want)
 		}

@@ -15,8 +15,8 @@ func TestRollbackRestoresNoUnprovenReplacement(t *testing.T) {
 	run(t, shop("min: 2, policy: {max_age: 1h}"), func(s site) {
 		s.check(s.Cloud.NextCreates(s.Context(), 2, failsAll))
 		s.Skip(55 * time.Minute)
+		defer s.StartClients("shop").Stop() // without clients, droplets that fail their probes never serve
 		s.awaitVersions("v1", "v1", "v1", "v1")
-		defer s.StartClients("shop").Stop()
 		s.expect(0, "deploy shop shop:v2")
 
 		s.expect(0, "rollback shop")

@@ -115,6 +115,4 @@ func (w *Watch) areProbesFailing(now time.Time) bool {
 func (w *Watch) haveAllProbesFailed() bool { return w.probes.New.Since(time.Time{}).Ratio() == 1 }
 
 // awaitsResponse reports whether the first probes are still in progress.
-func (w *Watch) awaitsResponse() bool {
-	return !w.hasProbeResult && w.series.IsOpen(probing.Starting, probing.New)
-}
+func (w *Watch) awaitsResponse() bool { return !w.hasProbeResult && w.series.AwaitsNew() }

@@ -92,12 +92,17 @@ func (w *Watch) mayWithhold(st *inventory.State, p *inventory.Pool, now time.Tim
 		return false
 	case w.haveAllProbesFailed() && w.hasServedClients(): // they do not need the page that the probes request
 		return false
-	case !w.passedBefore(), working.Judge(w.probes.Old, now).Verdict == verdict.Bad:
+	case !w.passedBefore() && !w.awaitsBaseline(now), working.Judge(w.probes.Old, now).Verdict == verdict.Bad:
 		return false
 	case down.Judge(w.clients.Baseline, now).Verdict == verdict.Bad: // the release may be the fix
 		return false
 	}
 	return canCarryLoad(st, p)
+}
+
+// awaitsBaseline reports whether the first probe of an old droplet may still pass, as just after a change of leader.
+func (w *Watch) awaitsBaseline(now time.Time) bool {
+	return w.series.Baseline().Requests == 0 && now.Sub(w.clients.Since) < firstEvidence
 }
 
 // canCarryLoad reports whether as many droplets work as a pool needs. A rollout that also resizes it needs no more than it had.
@@ -168,14 +173,14 @@ func (w *Watch) hasStartup(state startupState) bool {
 	return false
 }
 
-// startupDeadlines returns when the droplets that await a probe stop being withheld. w may be nil.
+// startupDeadlines returns when the droplets that await a probe may stop being withheld. w may be nil.
 func (w *Watch) startupDeadlines() (all []time.Time) {
 	if w == nil {
 		return nil
 	}
 	for _, s := range w.startups {
 		if s.state == awaitingProbe {
-			all = append(all, s.deadline)
+			all = append(all, s.deadline, w.clients.Since.Add(firstEvidence))
 		}
 	}
 	return all

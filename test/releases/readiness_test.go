@@ -1,0 +1,177 @@
+package releases_test
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/doproxy/doproxy/cloud/dosim"
+	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/test/agenttest"
+)
+
+// notReady passes its health check, as nginx does in front of an application that is still starting.
+var notReady = dosim.Behaviour{ErrorRate: 1, ErrorStatus: 502}
+
+// becomeReadyLate makes each future droplet of a pool's version fail its requests for some time after it first passes its health check.
+func (s site) becomeReadyLate(pool, version string, delay time.Duration) (stop func()) {
+	s.script(pool, version, notReady)
+	ctx, cancel := context.WithCancel(s.Context())
+	isSeen := map[string]bool{}
+	for _, d := range s.State().PoolDroplets(pool) {
+		isSeen[d.Name] = true
+	}
+
+	var running sync.WaitGroup
+	running.Go(func() {
+		for ; ctx.Err() == nil; time.Sleep(time.Second / 4) {
+			st := s.LastState()
+			for _, d := range st.PoolDroplets(pool) {
+				if !isSeen[d.Name] && st.SortedNodes()[0].Health(d).Health == inventory.Up {
+					isSeen[d.Name] = true
+					time.AfterFunc(delay, func() { _, _ = s.Cloud.SetDroplet(ctx, int(d.ID), dosim.DropletChange{ErrorRate: new(0.0)}) })
+				}
+			}
+		}
+	})
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+func TestApplicationMayBecomeReadyAfterItsHealthCheck(t *testing.T) {
+	for name, tc := range map[string]struct {
+		keys  string
+		nodes int
+	}{
+		"defaults":      {"min: 2", 1},
+		"three nodes":   {"min: 2", 3},
+		"one at a time": {"min: 3, rollout: {max_surge: 1}", 1},
+		"brief canary":  {"min: 2, rollout: {canary: {duration: 10s, deadline: 10m}}", 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runWith(t, agenttest.Options{Nodes: tc.nodes}, shop(tc.keys), func(s site) {
+				defer s.becomeReadyLate("shop", "v2", 15*time.Second)()
+				clients := s.StartClients("shop")
+				s.expect(0, "deploy shop shop:v2 --require-verified", "Success")
+				if got := clients.Stop(); got.Failed > 0 {
+					t.Errorf("%d requests failed, want none: %v", got.Failed, got.Err)
+				}
+				s.expect(0, "events", "pass their health check but fail a probe", "status 502")
+			})
+		})
+	}
+}
+
+func TestReleaseThatNeverBecomesReadyGetsNoClientOnAnIdleSite(t *testing.T) {
+	run(t, shop("min: 2"), func(s site) {
+		s.script("shop", "v2", notReady)
+		s.expect(0, "deploy shop shop:v2 --no-wait")
+		if got := timeWith("v2", 3*time.Minute, s.serving); got > 0 {
+			t.Errorf("v2 was in service for %s, want never", got)
+		}
+		s.expect(0, "rollout history shop", "status 502", "health check passes too early")
+		s.wantList("serving", s.serving(), "v1", "v1")
+	})
+}
+
+func TestMinHealthyTimeExtendsTheWaitForReadiness(t *testing.T) {
+	for keys, exit := range map[string]int{"min: 1": 5, "min: 1, rollout: {min_healthy_time: 1m}": 0} {
+		run(t, shop(keys), func(s site) {
+			defer s.becomeReadyLate("shop", "v2", 45*time.Second)()
+			s.expect(exit, "deploy shop shop:v2")
+		})
+	}
+}
+
+func TestFewClientsConfirmFailingProbes(t *testing.T) {
+	run(t, shop("min: 2"), func(s site) {
+		s.script("shop", "v2", failsAll)
+		clients := s.StartClients("shop")
+		s.expect(5, "deploy shop shop:v2", "was rolled back")
+		time.Sleep(10 * time.Second)
+
+		const twoSamples = 20 // half of the requests in 4 s
+		if got := clients.Stop().Failed; got == 0 || got > twoSamples {
+			t.Errorf("%d requests failed, want 1 to %d", got, twoSamples)
+		}
+	})
+}
+
+func TestUnusedHomePageRejectsNoReleaseWithClients(t *testing.T) {
+	for _, interval := range []time.Duration{time.Second / 10, time.Second} {
+		run(t, strings.Replace(shop("min: 2"), "/health", "/cart", 1), func(s site) {
+			s.script("shop", "v2", dosim.Behaviour{ErrorRate: 1, HealthPath: "/cart"}) // only that path works
+			defer s.startPatientClients(interval, "/cart")()
+			s.expect(0, "deploy shop shop:v2 --require-verified", "Success")
+		})
+	}
+}
+
+func TestDropletsAreNotWithheldFromAPoolThatNeedsThem(t *testing.T) {
+	for name, tc := range map[string]struct {
+		keys    string
+		prepare func(s site)
+	}{
+		"the old droplets fail the probe": {"min: 2", func(s site) { s.script("shop", "v1", failsAll) }},
+		"an old droplet is down": {"min: 2, healing: {off: true}", func(s site) {
+			id := s.State().PoolDroplets("shop")[0].ID
+			_, err := s.Cloud.SetDroplet(s.Context(), int(id), dosim.DropletChange{Unhealthy: new(true)})
+			s.check(err)
+		}},
+		"an old droplet leaves first": {"min: 2, rollout: {max_surge: 0, max_unavailable: 1}", func(site) {}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, shop(tc.keys), func(s site) {
+				tc.prepare(s)
+				s.script("shop", "v2", notReady)
+				s.expect(0, "deploy shop shop:v2 --no-wait")
+				time.Sleep(2 * time.Minute)
+				if events := s.expect(0, "events"); strings.Contains(events, "rollout.awaits_probe") {
+					t.Error("got rollout.awaits_probe, want the droplets in service immediately")
+				}
+			})
+		})
+	}
+}
+
+func TestRollbackWaitsForNoProbe(t *testing.T) {
+	run(t, shop("min: 2"), func(s site) {
+		s.expect(0, "deploy shop shop:v2")
+		s.script("shop", "v1", notReady)
+		s.expect(4, "rollback shop")
+		if events := s.expect(0, "events"); strings.Contains(events, "rollout.awaits_probe") {
+			t.Error("got rollout.awaits_probe, want the droplets in service immediately")
+		}
+	})
+}
+
+func TestNewLeaderKeepsWithholdingDroplets(t *testing.T) {
+	runWith(t, agenttest.Options{Nodes: 3}, shop("min: 2"), func(s site) {
+		defer s.becomeReadyLate("shop", "v2", 25*time.Second)()
+		clients := s.StartClients("shop")
+		s.expect(0, "deploy shop shop:v2 --no-wait")
+		for !strings.Contains(s.Doproxy("events"), "rollout.awaits_probe") {
+			time.Sleep(time.Second)
+		}
+
+		leader := s.Leader()
+		leader.Stop()
+		leader.Start()
+		s.expect(0, "rollout status shop --follow")
+		if got := clients.Stop(); got.Failed > 0 {
+			t.Errorf("%d requests failed, want none: %v", got.Failed, got.Err)
+		}
+	})
+}
+
+func TestRouteMovesToAnApplicationThatBecomesReadyLate(t *testing.T) {
+	run(t, shop("min: 1"), func(s site) {
+		defer s.becomeReadyLate("next", "v2", 15*time.Second)()
+		s.expect(0, s.moveToNext())
+		s.wantOrdersAt("next")
+	})
+}
