@@ -107,7 +107,7 @@ func TestMoveWithoutTraffic(t *testing.T) {
 	runOnCall(t, agenttest.Options{Nodes: 1}, func(c *onCall) {
 		c.applyBlueGreen()
 		c.behave(dosim.Behaviour{ErrorRate: 1}, c.Droplets("green")...)
-		c.expectCommand("traffic blue green=100", false, "rolled back: pool green failed 6 of 6 probes")
+		c.expectCommand("traffic blue green=100", false, "rolled back: pool green failed 5 of 5 probes")
 		c.behave(dosim.Behaviour{}, c.Droplets("green")...)
 		c.expectCommand("traffic blue green=100", true, "unverified")
 	})
