@@ -108,7 +108,8 @@ func (c *check) recordWithout(r probing.Result) {
 	failure := c.run.uncompared
 	c.run.uncompared = nil
 	isClientError := clientError(r.Failure) != 0
-	if !r.IsKnown || r.Failure != nil && !isClientError {
+	worksWithout := r.IsKnown && (r.Failure == nil || isClientError)
+	if !worksWithout {
 		c.run.failuresWithout++
 	}
 
@@ -121,7 +122,7 @@ func (c *check) recordWithout(r probing.Result) {
 		c.conclude(nil, r.Ended)
 	case c.failure != nil:
 		c.conclude(failure, r.Ended)
-	case hangsWithout, c.run.failuresWithout > checkAttempts/2:
+	case hangsWithout, c.run.failuresWithout > max(checkAttempts, c.run.attempts)/2:
 		c.endRun(r.Ended)
 	case isPersistent && c.run.failuresWithout < c.run.attempts && !r.Ended.Before(c.readyBy):
 		c.conclude(failure, r.Ended)

@@ -99,3 +99,19 @@ func TestStartingApplicationFailsNoCheckUntilItShouldBeReady(t *testing.T) {
 		t.Errorf("got %d probes, want at most %d", probes, probing.Budget)
 	}
 }
+
+func TestOccasionalFailuresWithoutTheChangeDoNotExcuseIt(t *testing.T) {
+	c := &check{with: newTarget(), without: newTarget(), readyBy: checkStart.Add(30 * time.Second)}
+	serverError := errors.New("status 500")
+	sentWithout := 0
+	runOnce(c, time.Millisecond, func(s *inventory.State) error {
+		if s == c.with.State {
+			return serverError
+		}
+		sentWithout++
+		return map[int]error{0: serverError}[sentWithout%4]
+	})
+	if !errors.Is(c.failure, serverError) {
+		t.Errorf("got the failure %v, want %v", c.failure, serverError)
+	}
+}

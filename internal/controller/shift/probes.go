@@ -39,7 +39,7 @@ func (h *history) probeNeed(st *inventory.State, s *inventory.Shift, now time.Ti
 	isEarly := len(h.probes.Results()) == 0 || now.Before(need.NotBefore.Add(probeTime))
 	isFailing := len(evidence.New) > 0 && evidence.New[len(evidence.New)-1].Failures > 0
 	failsOnBoth := evidence.Old.Since(time.Time{}).Failures >= verdict.Gross.MinFailures
-	if isEarly || isFailing && !failsOnBoth {
+	if isEarly || (isFailing && !failsOnBoth) {
 		need.New = healthyServers(st, s.Candidate)
 	}
 	return need

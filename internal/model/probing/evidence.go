@@ -41,9 +41,12 @@ func Summarize(results []Result) (e Evidence) {
 	return e
 }
 
+// IsSlow reports whether the last failures of the new droplets have waited for SlowFailureTime together.
+func (e Evidence) IsSlow() bool { return e.waited >= SlowFailureTime }
+
 // Threshold returns a threshold for the new droplets, which needs fewer failures than usual if those are slow.
 func (e Evidence) Threshold(usual verdict.Threshold) verdict.Threshold {
-	if e.waited >= SlowFailureTime {
+	if e.IsSlow() {
 		usual.MinFailures = SlowFailures
 		usual.MinIntervals = 1
 	}

@@ -78,10 +78,16 @@ func (w *Watch) observeProbes() {
 	w.hasProbeResult = slices.ContainsFunc(counted, func(r probing.Result) bool { return r.Side != probing.Old })
 }
 
-// probeResponses returns the probes for a comparison. A slow page gets few of them, so one of the old droplets is enough, and so is one
-// failure for a suspicion.
+// probeResponses returns the probes for a comparison. A slow page gets few of them, so one failure is enough for a suspicion. Once the
+// failures have lasted, so is one probe of the old droplets for the comparison.
 func (w *Watch) probeResponses() responses {
-	return responses{latest: w.probes.New, old: w.probes.Old, broken: w.probes.Threshold(broken), minOld: 1, minSuspect: 1}
+	r := responses{latest: w.probes.New, old: w.probes.Old, broken: w.probes.Threshold(broken), minOld: working.MinRequests, minSuspect: 1}
+	streak := r.streak()
+	hasLasted := len(streak) > 0 && streak[len(streak)-1].Time.Sub(streak[0].Time) >= probing.SlowFailureTime
+	if hasLasted || w.probes.IsSlow() {
+		r.minOld = 1
+	}
+	return r
 }
 
 // judgeProbes returns whether the new droplets pass their probes. If none has failed, one is enough.

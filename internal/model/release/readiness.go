@@ -146,8 +146,11 @@ func (w *Watch) failsWithoutClients(now time.Time) bool {
 
 // isExcused reports whether a probe failed on a droplet that has become ready since, or still may.
 func (w *Watch) isExcused(r probing.Result) bool {
+	if r.Side != probing.Starting || !r.HasFailed() {
+		return false
+	}
 	state := w.startups[r.Droplet].state
-	return r.Side == probing.Starting && r.HasFailed() && (state == awaitingProbe || state == admitted)
+	return state == awaitingProbe || state == admitted
 }
 
 // awaitingProbe returns the droplets that are withheld until they pass a probe.

@@ -111,7 +111,8 @@ func (w *Watch) hasBegun() bool { return w != nil && !w.since.IsZero() }
 // The end of an outage does not renew the budget of probes.
 func (w *Watch) next(subject string, r *inventory.Rollout, now time.Time) *Watch {
 	next := &Watch{subject: subject, clients: verdict.Begin(now, newKey), series: new(probing.Series), startups: map[string]startup{}}
-	if w == nil || w.subject != subject && r.Phase != inventory.RolloutComplete {
+	isContinued := w != nil && (w.subject == subject || r.Phase == inventory.RolloutComplete)
+	if !isContinued {
 		return next
 	}
 
