@@ -71,6 +71,7 @@ type modelProber struct {
 	scheduler   probing.Scheduler
 	old, latest probing.Target
 	open        []openProbe
+	next        time.Time
 }
 
 type openProbe struct {
@@ -88,18 +89,20 @@ func newModelProber(droplets int) *modelProber {
 	return p
 }
 
-// step starts the probes that are due, and reports whether one has ended.
-func (p *modelProber) step(w *Watch, now time.Time, respond func(droplet int) (took time.Duration, failure error)) (hasEnded bool) {
+// step starts the probes that are due, and ends those whose time is over.
+func (p *modelProber) step(w *Watch, now time.Time, respond func(droplet int) (took time.Duration, failure error)) {
 	need := probing.Need{Series: w.series, Baseline: p.old, Old: p.old, IsWaiting: w.isWaitingForProbes(now)}
 	if w.needsProbes(now) {
 		need.New = p.latest
 	}
-	due, _ := p.scheduler.Start(need, now)
+	due, next := p.scheduler.Start(need, now)
+	p.next = next
 	for _, probe := range due {
 		took, failure := respond(int(probe.Droplet.ID))
 		p.open = append(p.open, openProbe{probe, probing.Result{Sent: now, Ended: now.Add(took), IsKnown: true, Failure: failure}})
 	}
 
+	hasEnded := false
 	p.open = slices.DeleteFunc(p.open, func(o openProbe) bool {
 		if o.result.Ended.After(now) {
 			return false
@@ -111,7 +114,6 @@ func (p *modelProber) step(w *Watch, now time.Time, respond func(droplet int) (t
 	if hasEnded {
 		w.observeProbes()
 	}
-	return hasEnded
 }
 
 // isRejected runs one rollout through the guard, with Poisson arrivals and round robin. Odd droplets are new.
@@ -133,15 +135,16 @@ func isRejected(random *rand.Rand, perSecond float64, droplets []modelDroplet) b
 			w.clients.Baseline, w.clients.Subject = w.clients.Baseline.Add(now, counts[0]), w.clients.Subject.Add(now, counts[1])
 			counts = [2]verdict.Counts{}
 		}
-		hasProbed := prober.step(w, now, func(droplet int) (time.Duration, error) {
+		isProbeDue := !prober.next.IsZero() && !now.Before(prober.next)
+		if at > 0 && !hasSample && !isProbeDue {
+			continue
+		}
+		prober.step(w, now, func(droplet int) (time.Duration, error) {
 			if droplets[droplet](at) {
 				return 0, errors.New("status 500")
 			}
 			return 0, nil
 		})
-		if !hasSample && !hasProbed {
-			continue
-		}
 		decision := w.judge(now, situation{hasBaseline: true})
 		if decision.Verdict == Bad {
 			return true
