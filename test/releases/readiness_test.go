@@ -2,6 +2,8 @@ package releases_test
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -40,6 +42,17 @@ func (s site) becomeReadyLate(pool, version string, delay time.Duration) (stop f
 		cancel()
 		running.Wait()
 	}
+}
+
+func (s site) awaitWithheld() {
+	s.t.Helper()
+	s.Await("a droplet is withheld", func() error {
+		isWithheld := func(c inventory.Condition) bool { return c.Type == "rollout.awaits_probe" }
+		if got := s.Conditions(); !slices.ContainsFunc(got, isWithheld) {
+			return fmt.Errorf("the conditions are %v", got)
+		}
+		return nil
+	})
 }
 
 func TestApplicationMayBecomeReadyAfterItsHealthCheck(t *testing.T) {
@@ -154,9 +167,7 @@ func TestNewLeaderKeepsWithholdingDroplets(t *testing.T) {
 		defer s.becomeReadyLate("shop", "v2", 25*time.Second)()
 		clients := s.StartClients("shop")
 		s.expect(0, "deploy shop shop:v2 --no-wait")
-		for !strings.Contains(s.Doproxy("events"), "rollout.awaits_probe") {
-			time.Sleep(time.Second)
-		}
+		s.awaitWithheld()
 
 		leader := s.Leader()
 		leader.Stop()
@@ -173,5 +184,49 @@ func TestRouteMovesToAnApplicationThatBecomesReadyLate(t *testing.T) {
 		defer s.becomeReadyLate("next", "v2", 15*time.Second)()
 		s.expect(0, s.moveToNext())
 		s.wantOrdersAt("next")
+	})
+}
+
+func TestWaitForReadinessOutlastsDisturbances(t *testing.T) {
+	for name, disturb := range map[string]func(s site){
+		"the pool grows": func(s site) { s.expect(0, "scale shop=3 --no-wait") },
+		"the old droplets fail briefly": func(s site) {
+			s.script("shop", "v1", failsAll)
+			time.Sleep(5 * time.Second)
+			s.script("shop", "v1", works)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, shop("min: 1, max: 4"), func(s site) {
+				defer s.becomeReadyLate("shop", "v2", 25*time.Second)()
+				s.expect(0, "deploy shop shop:v2 --no-wait")
+				s.awaitWithheld()
+				disturb(s)
+				s.wantGoodResponses()
+				s.expect(0, "rollout status shop --follow")
+			})
+		})
+	}
+}
+
+func TestFewClientsConfirmHangingProbes(t *testing.T) {
+	for _, keys := range []string{"min: 1", "min: 2"} {
+		run(t, shop(keys), func(s site) {
+			s.script("shop", "v2", dosim.Behaviour{HangsAt: "/"})
+			defer s.startPatientClients(time.Second/10, "/")()
+			s.expect(0, "deploy shop shop:v2 --no-wait")
+			if got, limit := timeWith("v2", 3*time.Minute, s.serving), 8*time.Second; got > limit {
+				t.Errorf("%s: v2 was in service for %s, want at most %s", keys, got, limit)
+			}
+			s.expect(0, "rollout history shop", "no response within 30s")
+		})
+	}
+}
+
+func TestRejectionByProbesNamesTheClientsThatSucceeded(t *testing.T) {
+	run(t, strings.Replace(shop("min: 2"), "/health", "/cart", 1), func(s site) {
+		s.script("shop", "v2", dosim.Behaviour{ErrorRate: 1, HealthPath: "/cart"})
+		defer s.startPatientClients(10*time.Second, "/cart")()
+		s.expect(5, "deploy shop shop:v2", "too few to outweigh the probes")
 	})
 }

@@ -15,6 +15,9 @@ const minProbeTime = 6 * time.Second
 // ProbeNeed returns the probes that would help to judge the new droplets now.
 func (w *Watch) ProbeNeed(st *inventory.State, p *inventory.Pool, now time.Time) probing.Need {
 	latest, old := reachable(st, p)
+	if slices.ContainsFunc(old, isInRotation) { // those that drain may run a release that was superseded
+		old = slices.DeleteFunc(old, func(d *inventory.Droplet) bool { return !isInRotation(d) })
+	}
 	need := probing.Need{
 		Series:    w.series,
 		Baseline:  probing.Target{State: st, Droplets: old},
@@ -29,6 +32,8 @@ func (w *Watch) ProbeNeed(st *inventory.State, p *inventory.Pool, now time.Time)
 	}
 	return need
 }
+
+func isInRotation(d *inventory.Droplet) bool { return d.Phase == inventory.Serving }
 
 // needsProbes reports whether the new droplets that serve should get another probe.
 func (w *Watch) needsProbes(now time.Time) bool {

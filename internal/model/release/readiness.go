@@ -67,6 +67,7 @@ func (w *Watch) observeStartups(st *inventory.State, p *inventory.Pool, now time
 		case w.hasPassedProbe(d), d.Phase != inventory.Booting:
 			s.state = admitted
 		case mayWithhold && now.Before(s.deadline):
+		case !isStarting(st, r, d): // its health check keeps clients away, and its probes count once that passes again
 		case !isUpOnLeader(st, d): // the probes may fail because of the leader's network
 			s.state = admitted
 		default:
@@ -92,21 +93,27 @@ func (w *Watch) mayWithhold(st *inventory.State, p *inventory.Pool, now time.Tim
 		return false
 	case w.haveAllProbesFailed() && w.hasServedClients(): // they do not need the page that the probes request
 		return false
-	case !w.passedBefore() && !w.awaitsBaseline(now), working.Judge(w.probes.Old, now).Verdict == verdict.Bad:
+	case !w.passedBefore() && !w.awaitsBaseline(now), down.Judge(w.probes.Old, now).Verdict == verdict.Bad:
 		return false
 	case down.Judge(w.clients.Baseline, now).Verdict == verdict.Bad: // the release may be the fix
 		return false
 	}
-	return canCarryLoad(st, p)
+	return w.canCarryLoad(st, p, now)
 }
 
-// awaitsBaseline reports whether the first probe of an old droplet may still pass, as just after a change of leader.
+// awaitsBaseline reports whether the old droplets may still pass their first probes, as just after a change of leader.
 func (w *Watch) awaitsBaseline(now time.Time) bool {
-	return w.series.Baseline().Requests == 0 && now.Sub(w.clients.Since) < firstEvidence
+	return w.series.IsOpen(probing.Baseline) || now.Sub(w.clients.Since) < firstEvidence
 }
 
-// canCarryLoad reports whether as many droplets work as a pool needs. A rollout that also resizes it needs no more than it had.
-func canCarryLoad(st *inventory.State, p *inventory.Pool) bool {
+// canCarryLoad reports whether as many droplets work as a pool needs. If it has grown since the watch began, its earlier size is enough
+// until a client fails, because droplets that are not ready would add no capacity.
+func (w *Watch) canCarryLoad(st *inventory.State, p *inventory.Pool, now time.Time) bool {
+	needed := min(p.Desired, st.StableDesired(p))
+	if w.clients.Baseline.Since(now.Add(-firstEvidence)).Failures == 0 {
+		needed = min(needed, w.size)
+	}
+
 	latest, old := reachable(st, p)
 	working := 0
 	for _, d := range slices.Concat(latest, old) {
@@ -114,7 +121,7 @@ func canCarryLoad(st *inventory.State, p *inventory.Pool) bool {
 			working++
 		}
 	}
-	return working >= max(1, min(p.Desired, st.StableDesired(p)))
+	return working >= max(1, needed)
 }
 
 // isStarting reports whether a new droplet does not serve yet, and passes its health check on some node.
@@ -155,8 +162,9 @@ func (w *Watch) isExcused(r probing.Result) bool {
 
 // awaitingProbe returns the droplets that are withheld until they pass a probe.
 func (w *Watch) awaitingProbe(st *inventory.State, p *inventory.Pool) (all []*inventory.Droplet) {
+	r := CurrentRollout(st, p)
 	for _, d := range st.PoolDroplets(p.Name) {
-		if w.Withholds(d) && w.startups[d.Name].state == awaitingProbe {
+		if w.Withholds(d) && w.startups[d.Name].state == awaitingProbe && isStarting(st, r, d) {
 			all = append(all, d)
 		}
 	}
@@ -212,7 +220,7 @@ func (w *Watch) Conditions(p *inventory.Pool) []inventory.Condition {
 		Key: "probe " + p.Name, Type: condition.RolloutAwaitsProbe, Pool: p.Name,
 		Message: fmt.Sprintf("the new droplets of pool %s pass their health check but fail a probe (%s), "+
 			"so the old ones keep all clients for up to %s", p.Name, last.Failure, TimeToBecomeReady(p)),
-		Fix: "if the application is still starting, its health check passes too early",
+		Fix: "wait, and if the application is still starting, make its health check pass only once it is ready",
 	}}
 }
 

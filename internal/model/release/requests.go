@@ -118,7 +118,7 @@ func (w *Watch) judge(now time.Time, s situation) Decision {
 	case byProbes == worse && clients.streak().Since(w.since).Failures >= broken.MinRequests: // what clients got matters more
 		return w.rejection(RequestsFail, clients.describeSince(clients.streak()[0].Time))
 	case byProbes == worse:
-		return w.rejection(ProbesFail, w.describeProbes(now))
+		return w.rejection(ProbesFail, w.describeProbes(now)+w.describeSuccesses())
 	case byClients == shared:
 		return Decision{Verdict: Outage, Reason: RequestsFail, Message: "the old droplets fail too: " + clients.describe(now), Log: w.log}
 	case byProbes == shared:
@@ -161,6 +161,8 @@ func (w *Watch) compareProbes(now time.Time, s situation) comparison {
 	switch {
 	case found == harmless, failsOnBoth && !hasWorked:
 		return harmless
+	case s.hasBaseline && !isOldFailing && w.doClientsHangLikeProbes():
+		return worse
 	case now.Sub(w.since) >= maxSuspicion:
 		return found
 	case w.mayServeClients(), found == worse && w.mayClientsDisagree():
@@ -178,11 +180,24 @@ func (w *Watch) mayClientsDisagree() bool {
 	return all.Failures < fewClients || all.Ratio() < broken.Ratio
 }
 
+// doClientsHangLikeProbes reports whether open requests confirm a probe that has timed out, so that no further client waits for a timeout.
+func (w *Watch) doClientsHangLikeProbes() bool {
+	return w.probes.IsSlow() && w.hangsAlone() && !w.hasServedClients()
+}
+
 // haveOldClients reports whether the old droplets have had a client since the watch began.
 func (w *Watch) haveOldClients() bool { return w.clients.Stable.Requests > 0 }
 
 func (w *Watch) describeProbes(now time.Time) string {
 	return fmt.Sprintf("%s, in probes of %s", w.probeResponses().describe(now), w.probes.Failure)
+}
+
+// describeSuccesses returns a clause about the clients that the new droplets have served although their probes fail, or "".
+func (w *Watch) describeSuccesses() string {
+	if !w.mayServeClients() {
+		return ""
+	}
+	return fmt.Sprintf("; its good responses to clients (%d) are too few to outweigh the probes", w.clients.Subject.Since(time.Time{}).Requests)
 }
 
 // servesClients reports whether enough of the clients' requests succeed to make probes irrelevant.

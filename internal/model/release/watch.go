@@ -51,6 +51,7 @@ func Period(r *inventory.Rollout) string { return fmt.Sprint(r.Generation, isSus
 type Watch struct {
 	subject string    // identifies the new droplets
 	since   time.Time // when this watch first saw one of them serve, or zero
+	size    int       // the desired size when the watch began
 	clients verdict.Comparison
 	// finished and waiting are the new droplets' requests in the nodes' totals, which include the time under earlier leaders.
 	finished     verdict.Counts
@@ -83,6 +84,7 @@ func (w *Watch) Observe(st *inventory.State, p *inventory.Pool, now time.Time) *
 
 	if w == nil || w.isOver(subject, r) {
 		w = w.next(subject, r, now)
+		w.size = p.Desired
 	}
 	w.isInOutage = r.Outage != nil
 	if w.since.IsZero() && len(serving) > 0 {
