@@ -89,8 +89,15 @@ const (
 	fixPath = "set backend.health_path to a path that returns 200"
 	fixHost = "the application probably rejects this host name: set backend.health_host to one that it allows"
 	// Redirects pass by default, so they fail a check only with backend.health_status.
-	fixScheme = "the application probably redirects to HTTPS: serve the site over HTTPS, and set backend.health_as_client to true"
+	fixScheme    = "the application probably redirects to HTTPS: serve the site over HTTPS, and set backend.health_as_client to true"
+	fixRateLimit = "the health checks have probably used up the application's rate limit: exempt backend.health_path from its rate limiter"
 )
+
+// IsRateLimited reports whether the application responds to a check with 429. That is no rejection, because waiting cures it.
+func IsRateLimited(result string) bool {
+	code, _, _ := strings.Cut(result, ",")
+	return code == "L7STS/429"
+}
 
 // IsRejection reports whether the application rejects the check's request in a way that waiting rarely cures.
 func IsRejection(result string) bool {
@@ -99,11 +106,14 @@ func IsRejection(result string) bool {
 	return isRejection
 }
 
-// Suggest returns the likely cause of a rejection or a redirect, and "" for any other result.
+// Suggest returns the likely cause of a rejection, a redirect or a rate limit, and "" for any other result.
 func Suggest(result string) string {
 	code, _, _ := strings.Cut(result, ",")
 	if strings.HasPrefix(code, "L7STS/3") {
 		return fixScheme
+	}
+	if IsRateLimited(result) {
+		return fixRateLimit
 	}
 	return rejections[code]
 }

@@ -20,3 +20,14 @@ func TestDescribe(t *testing.T) {
 		}
 	}
 }
+
+func TestRateLimitedCheck(t *testing.T) {
+	for _, result := range []string{"L7STS/429", "L7STS/429, Host: localhost"} {
+		if got := MemberFix(result); got != fixRateLimit {
+			t.Errorf("%q: got the fix %q, want %q", result, got, fixRateLimit)
+		}
+		if IsRejection(result) {
+			t.Errorf("%q is a rejection, which would fail a boot before the limit's window ends", result)
+		}
+	}
+}

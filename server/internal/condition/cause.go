@@ -37,20 +37,24 @@ func addCause(st *inventory.State, p *inventory.Pool, c *inventory.Condition, pr
 		cause = inventory.Condition{}
 	}
 
-	check := describeFailedCheck(st, p)
+	check, result := describeFailedCheck(st, p)
 	isCrashing := cause.Type == condition.DropletCrashLoop
 	if isCrashing { // that is why the check fails
 		check = ""
 	}
 	c.Message = prose.Sentences(c.Message, check, problem.WithoutPool(cause.Message, p.Name))
-	c.Fix = cmp.Or(cause.Fix, c.Fix)
+	remedy := cause.Fix
+	if healthcheck.IsRateLimited(result) && !isCrashing { // new droplets would soon fail in the same way
+		remedy = healthcheck.Fix(result)
+	}
+	c.Fix = cmp.Or(remedy, c.Fix)
 	if isBlameless {
 		return
 	}
 
 	c.Message = prose.Sentences(c.Message, describeRecentDeploy(st, p, now))
 	// Those fixes only say where to look, while any other cause knows its remedy.
-	if lacksRemedy := cause.Fix == "" || isCrashing; lacksRemedy && c.Fix != "" {
+	if lacksRemedy := remedy == "" || isCrashing; lacksRemedy && c.Fix != "" {
 		adviseOnRelease(st, p, c, now)
 	}
 }
@@ -175,18 +179,19 @@ func explainMissingDroplets(st *inventory.State, p *inventory.Pool, c *inventory
 	}
 }
 
-// describeFailedCheck returns a sentence about the first serving droplet that fails its health check, or "".
-func describeFailedCheck(st *inventory.State, p *inventory.Pool) string {
+// describeFailedCheck returns a sentence about the first serving droplet that fails its health check, and that check's result.
+// Both are empty if there is none.
+func describeFailedCheck(st *inventory.State, p *inventory.Pool) (sentence, result string) {
 	nodes := st.SortedNodes()
 	for _, d := range st.PoolServers(p.Name) {
 		for _, n := range nodes {
 			s := n.Health(d)
 			if why := healthcheck.Describe(s.Check, 0); why != "" && s.Health == inventory.Down && d.Phase == inventory.Serving {
-				return serverNoun(p) + " " + api.Hostname(d) + " fails its health check: " + why
+				return serverNoun(p) + " " + api.Hostname(d) + " fails its health check: " + why, s.Check
 			}
 		}
 	}
-	return ""
+	return "", ""
 }
 
 func describeGeneration(g *inventory.Generation) string {

@@ -55,3 +55,20 @@ func TestRollbackNamesThePoolThatAcceptsIt(t *testing.T) {
 		}
 	}
 }
+
+func TestRateLimitedChecksHaveTheirOwnFix(t *testing.T) {
+	const want = "exempt backend.health_path from its rate limiter"
+	for _, isRecentDeploy := range []bool{false, true} {
+		st := newGroup()
+		if isRecentDeploy {
+			startRollout(st, st.Pools.Get("shop"), "app:v0")
+		}
+		st.Droplets.Set("shop-0", &inventory.Droplet{Name: "shop-0", ID: 1, Pool: "shop", Phase: inventory.Serving})
+		st.Nodes.Set("lb-1", &inventory.Node{Name: "lb-1", HAProxy: "running", Servers: map[string]inventory.ServerState{
+			"shop-0": {Health: inventory.Down, Check: "L7STS/429, Host: localhost"},
+		}})
+		if got := explain(st, inventory.EventPoolDown, "shop"); !strings.Contains(got, want) {
+			t.Errorf("after a deploy: %t: got %q, want %q in it", isRecentDeploy, got, want)
+		}
+	}
+}
