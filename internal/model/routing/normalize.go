@@ -33,6 +33,11 @@ func PathModeOf(pools []Pool) (mode PathMode) {
 	return mode
 }
 
+// PathModeOfBackend returns the normalization that one backend's rules need.
+func PathModeOfBackend(b *inventory.Backend) PathMode {
+	return PathModeOf([]Pool{{Paths: b.Paths, Routes: b.Routes, RulePaths: RulePaths(b)}})
+}
+
 // RulePaths returns the value of Pool.RulePaths for a backend.
 func RulePaths(b *inventory.Backend) (paths []string) {
 	for i := range b.Access {
