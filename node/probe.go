@@ -22,6 +22,8 @@ const (
 	maxProbeStream = 5 * time.Second
 	// maxProbeBody is how much of a response is read to see whether it is cut off.
 	maxProbeBody = 1 << 20
+	// maxRequestTime is the longest that one request takes: silence before its response, a stream, and silence again.
+	maxRequestTime = 2*verdict.MaxProbeSilence + maxProbeStream
 )
 
 // localProxyHeaders are the PROXY protocol headers of a connection that has no client behind it, by version.
@@ -38,9 +40,12 @@ type Prober struct {
 	ReportsClientErrors bool
 }
 
-// Probe sends one GET request, and returns its failure, if any: 5xx, a redirect loop, a failed connection, a cut-off response, or silence
+// Probe sends a GET request, and returns its failure, if any: 5xx, a redirect loop, a failed connection, a cut-off response, or silence
 // for as long as HAProxy would wait. Nothing is known about a TCP pool, a pool in maintenance or one whose rules let no request
 // pass, or if ctx ends first.
+//
+// It follows a few redirects, one after the other and always on the same droplet: only to the host that it requested or one that the pool
+// lists by name, and only if HAProxy would forward that URL to the pool. A redirect that it does not follow is a success.
 func (p Prober) Probe(ctx context.Context, state *inventory.State, d *inventory.Droplet) (isKnown bool, failure error) {
 	pool := state.Pools.Get(d.Pool)
 	if pool == nil || pool.Backend.TCPPort != 0 || pool.Backend.Maintenance != nil && pool.Backend.Maintenance.Enabled {
@@ -54,76 +59,101 @@ func (p Prober) Probe(ctx context.Context, state *inventory.State, d *inventory.
 		return false, nil
 	}
 	s := &b.Servers[0]
-	probe, ok := p.chooseRequest(state, pool)
+	first, ok := p.chooseRequest(state, pool)
 	if !ok {
 		return false, nil
 	}
+
 	backend := b.For(s)
-	backend.TimeoutServer = cmp.Or(probe.timeout, backend.TimeoutServer)
-	err := p.send(probe.forwarded.WithContext(ctx), netip.AddrPortFrom(s.Address, s.Port), &backend)
-	if err == nil || ctx.Err() != nil {
-		return err == nil, nil
+	err := p.visit(ctx, newRedirectChain(&first, pool, p.Base.Binds), netip.AddrPortFrom(s.Address, s.Port), &backend)
+	if err != nil && ctx.Err() != nil {
+		return false, nil
 	}
-	return true, fmt.Errorf("GET %s: %.200w", probe.public, err)
+	return true, err
 }
 
-// isRedirectLoop reports whether a response sends the client to the URL that it has requested. With a cookie, the next response may differ.
-func isRedirectLoop(request *http.Request, response *http.Response) bool {
-	requested := *request.URL
-	requested.Scheme = request.Header.Get("X-Forwarded-Proto")
-	requested.Host = cmp.Or(request.Host, requested.Host)
-	location := response.Header.Get("Location")
-	target, err := requested.Parse(location)
-	isRedirect := response.StatusCode/100 == 3 && location != "" && err == nil
-	isRewritten := request.Header.Get("X-Forwarded-Prefix") != ""
-	return isRedirect && !isRewritten && target.String() == requested.String() && len(response.Cookies()) == 0
+// visit sends the requests of a chain to one address. It follows no redirect whose request could end after verdict.MaxProbeTime.
+func (p Prober) visit(ctx context.Context, chain *redirectChain, address netip.AddrPort, b *haproxy.Backend) error {
+	began := time.Now()
+	first := &chain.first.probeRequest
+	for request := first; ; {
+		var next *probeRequest
+		response, err := p.send(ctx, request, address, b)
+		if err == nil {
+			next, err = chain.next(request, response)
+		}
+		if err != nil {
+			return fmt.Errorf("GET %s: %.300w", describeRequest(request, first), err)
+		}
+
+		hasTime := time.Since(began)+maxRequestTime < verdict.MaxProbeTime
+		if next == nil || !hasTime {
+			return nil
+		}
+		request = next
+	}
 }
 
-func (p Prober) send(request *http.Request, address netip.AddrPort, b *haproxy.Backend) error {
+// describeRequest names a request's URL, and the first one if that differs.
+func describeRequest(request, first *probeRequest) string {
+	failed := describeURL(request.public)
+	if origin := describeURL(first.public); origin != failed {
+		return failed + " (redirected from " + origin + ")"
+	}
+	return failed
+}
+
+// probeResponse is what decides whether another request follows.
+type probeResponse struct {
+	status int
+	header http.Header
+}
+
+// send makes one request on a connection of its own, and reads its response.
+func (p Prober) send(ctx context.Context, request *probeRequest, address netip.AddrPort, b *haproxy.Backend) (*probeResponse, error) {
 	if p.Dial == nil {
 		p.Dial = new(net.Dialer).DialContext
 	}
-	ctx, cancel := context.WithCancel(request.Context())
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	timeout := min(cmp.Or(b.TimeoutServer, p.Base.Timeouts.WithDefaults().Server), verdict.MaxProbeSilence)
+	timeout := min(cmp.Or(request.outcome.Timeout.Value, b.TimeoutServer, p.Base.Timeouts.WithDefaults().Server), verdict.MaxProbeSilence)
 	silence := time.AfterFunc(timeout, cancel)
 	defer silence.Stop()
 	conn, err := p.Dial(ctx, "tcp", address.String())
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	if header := localProxyHeaders[b.Options.ProxyProtocol]; header != "" {
 		if _, err := io.WriteString(conn, header); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	transport, err := transportOver(ctx, conn, b.TLS, b.HTTP2)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	response, err := transport.RoundTrip(request.WithContext(ctx))
+	response, err := transport.RoundTrip(request.forwarded().WithContext(ctx))
 	if err != nil {
 		if ctx.Err() != nil {
-			return fmt.Errorf("no response within %s", timeout)
+			return nil, fmt.Errorf("no response within %s", timeout)
 		}
-		return err
+		return nil, err
 	}
 	defer response.Body.Close()
 	if response.StatusCode >= http.StatusInternalServerError {
-		return fmt.Errorf("status %d", response.StatusCode)
+		return nil, fmt.Errorf("status %d", response.StatusCode)
 	}
 	if response.StatusCode >= http.StatusBadRequest && p.ReportsClientErrors {
-		return verdict.ClientError(response.StatusCode)
+		return nil, verdict.ClientError(response.StatusCode)
 	}
-	if isRedirectLoop(request, response) {
-		return fmt.Errorf("status %d, a redirect to the same URL: does the application trust X-Forwarded-Proto?", response.StatusCode)
-	}
+
+	head := &probeResponse{response.StatusCode, response.Header}
 	if strings.HasPrefix(response.Header.Get("Content-Type"), "text/event-stream") { // it may be idle
-		return nil
+		return head, nil
 	}
-	return readProbeBody(ctx, io.LimitReader(response.Body, maxProbeBody), silence, timeout)
+	return head, readProbeBody(ctx, io.LimitReader(response.Body, maxProbeBody), silence, timeout)
 }
 
 // readProbeBody returns an error if a response is cut off or stalls. silence ends ctx, and each read postpones it by timeout.

@@ -2,11 +2,14 @@ package node
 
 import (
 	"bufio"
+	"cmp"
 	"context"
+	"fmt"
 	"io"
 	"net"
 	"net/netip"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,30 +18,38 @@ import (
 )
 
 // probeOnce probes a droplet of pool web, which sends response, and then hangs if that is empty or ends with "...".
+// It returns the first request. Later ones succeed.
 func probeOnce(ctx context.Context, state *inventory.State, b inventory.Backend, response string) (request, failure string, isKnown bool) {
 	state.Pools.Set("web", &inventory.Pool{PoolSpec: inventory.PoolSpec{Name: "web", Backend: b}})
-	client, server := net.Pipe()
-	received := make(chan string, 1)
-	go func() {
-		var head strings.Builder
-		for lines := bufio.NewScanner(server); lines.Scan() && lines.Text() != ""; {
-			head.WriteString(lines.Text() + "\n")
+	var requests []string
+	var served sync.WaitGroup
+	p := Prober{Dial: func(context.Context, string, string) (net.Conn, error) {
+		served.Wait()
+		if len(requests) > 0 {
+			response = "HTTP/1.1 200 OK\r\n\r\n"
 		}
-		if received <- head.String(); response != "" {
-			io.WriteString(server, response)
-			if !strings.HasSuffix(response, "...") {
-				server.Close()
+		client, server := net.Pipe()
+		served.Go(func() {
+			var head strings.Builder
+			for lines := bufio.NewScanner(server); lines.Scan() && lines.Text() != ""; {
+				head.WriteString(lines.Text() + "\n")
 			}
-		}
-	}()
-	p := Prober{Dial: func(context.Context, string, string) (net.Conn, error) { return client, nil }}
+			if requests = append(requests, head.String()); response != "" {
+				io.WriteString(server, response)
+				if !strings.HasSuffix(response, "...") {
+					server.Close()
+				}
+			}
+		})
+		return client, nil
+	}}
 	d := &inventory.Droplet{Name: "web-1", Pool: "web", ID: 1, Phase: inventory.Serving, PrivateIPv4: netip.MustParseAddr("127.0.0.1")}
 	isKnown, err := p.Probe(ctx, state, d)
 	if err != nil {
 		failure = err.Error()
 	}
-	client.Close()
-	return <-received, failure, isKnown
+	served.Wait()
+	return cmp.Or(requests...), failure, isKnown
 }
 
 func TestProbeRequest(t *testing.T) {
@@ -134,5 +145,25 @@ func TestProbeFindsRedirectLoop(t *testing.T) {
 		if got := strings.Contains(failure, "a redirect to the same URL"); got != isLoop {
 			t.Errorf("%q: got the failure %q, want a loop: %t", headers, failure, isLoop)
 		}
+	}
+}
+
+func TestCostOfProbeDoesNotGrowWithOtherPools(t *testing.T) {
+	allocations := func(pools int) float64 {
+		state := inventory.NewState()
+		for i := range pools {
+			p := &inventory.Pool{PoolSpec: inventory.PoolSpec{Name: fmt.Sprint("pool", i)}}
+			for j := range 10 {
+				host := fmt.Sprintf("h%d.pool%d.test", j, i)
+				p.Backend.Hosts = append(p.Backend.Hosts, host)
+				p.PendingRoutes = append(p.PendingRoutes, inventory.PendingRoute{Host: host, From: "web"})
+			}
+			state.Pools.Set(p.Name, p)
+		}
+		return testing.AllocsPerRun(10, func() { probeOnce(t.Context(), state, inventory.Backend{}, "HTTP/1.1 200 OK\r\n\r\n") })
+	}
+
+	if few, many := allocations(20), allocations(200); many > 1.2*few {
+		t.Errorf("a probe makes %.0f allocations among 200 pools, want about the %.0f among 20", many, few)
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/internal/model/routing"
@@ -22,11 +21,18 @@ const lastResortPath = "doproxy-probe"
 
 // probeRequest is a request that HAProxy would forward to a pool.
 type probeRequest struct {
-	// public is the URL that a client would use for it.
-	public    *url.URL
-	forwarded *http.Request
-	// timeout is zero for the default.
-	timeout time.Duration
+	// public is the URL that a client would use for it, and client is what that client sends.
+	public  *url.URL
+	client  treatment.Request
+	outcome *treatment.Outcome
+}
+
+// firstRequest is the request with which a probe begins.
+type firstRequest struct {
+	probeRequest
+	// state has the pools among which it was routed, and owner is the one with its route.
+	state *inventory.State
+	owner *inventory.Pool
 }
 
 // probedRoute is a route that leads to a pool. Its owner differs for the target of a split.
@@ -37,7 +43,7 @@ type probedRoute struct {
 
 // chooseRequest returns a request for a pool. One that no route leads to yet, such as the future target of a split, is probed as if it
 // were the only pool.
-func (p Prober) chooseRequest(state *inventory.State, pool *inventory.Pool) (probeRequest, bool) {
+func (p Prober) chooseRequest(state *inventory.State, pool *inventory.Pool) (firstRequest, bool) {
 	if probe, ok := p.findRequest(state, pool); ok {
 		return probe, true
 	}
@@ -50,8 +56,8 @@ func (p Prober) chooseRequest(state *inventory.State, pool *inventory.Pool) (pro
 }
 
 // findRequest returns the first of some usual requests that the load balancer would neither respond to nor deny.
-func (p Prober) findRequest(state *inventory.State, pool *inventory.Pool) (probeRequest, bool) {
-	site, routes := treatment.NewSite(treatment.Declared(state)), probedRoutes(state, pool)
+func (p Prober) findRequest(state *inventory.State, pool *inventory.Pool) (firstRequest, bool) {
+	routes := probedRoutes(state, pool)
 	for _, pathsOf := range []func(probedRoute) []string{
 		func(r probedRoute) []string { return []string{r.Example().Path} },
 		func(r probedRoute) []string { return redirectedPaths(r.owner) },
@@ -59,12 +65,12 @@ func (p Prober) findRequest(state *inventory.State, pool *inventory.Pool) (probe
 	} {
 		for _, route := range routes {
 			req := p.clientRequest(state, pool, route)
-			if probe, ok := firstForwarded(site, req, pathsOf(route), pool.Name); ok {
-				return probe, true
+			if probe, ok := firstForwarded(state, req, pathsOf(route), pool.Name); ok {
+				return firstRequest{probe, state, route.owner}, true
 			}
 		}
 	}
-	return probeRequest{}, false
+	return firstRequest{}, false
 }
 
 // probedRoutes returns the routes that lead to a pool: its own before those of splits, and the most general first.
@@ -77,11 +83,17 @@ func probedRoutes(state *inventory.State, pool *inventory.Pool) (all []probedRou
 		}
 	}
 
-	add(pool)
-	for _, name := range slices.Sorted(state.Pools.Keys()) {
-		if other := state.Pools.Get(name); slices.Contains(other.SplitPools()[1:], pool.Name) {
-			add(other)
+	var splitting []string
+	for name, other := range state.Pools.All() {
+		if slices.ContainsFunc(other.Backend.Split, func(t inventory.SplitTarget) bool { return t.Pool == pool.Name }) {
+			splitting = append(splitting, name)
 		}
+	}
+	slices.Sort(splitting)
+
+	add(pool)
+	for _, name := range splitting {
+		add(state.Pools.Get(name))
 	}
 	return all
 }
@@ -119,19 +131,33 @@ func probedHost(state *inventory.State, pool *inventory.Pool, host string) strin
 		return pool.Backend.HealthHost
 	}
 
-	routes := routing.Routes(routing.PoolsOf(state.Pools))
-	for _, name := range state.SiteNames() {
-		if !slices.ContainsFunc(routes, func(r routing.Route) bool { return r.Host == name && r.Path == "" }) {
-			return strings.Replace(name, "*", "www", 1)
-		}
+	if name := unclaimedName(state); name != "" {
+		return strings.Replace(name, "*", "www", 1)
 	}
 	return haproxy.HealthCheckHost(&pool.Backend)
 }
 
+// unclaimedName returns the first name that the cluster serves and that no pool claims as a whole, or "".
+func unclaimedName(state *inventory.State) string {
+	names := state.SiteNames()
+	if len(names) == 0 {
+		return ""
+	}
+
+	isClaimed := map[string]bool{}
+	for _, r := range routing.Routes(routing.PoolsOf(state.Pools)) {
+		if r.Path == "" {
+			isClaimed[r.Host] = true
+		}
+	}
+	return cmp.Or(slices.DeleteFunc(names, func(name string) bool { return isClaimed[name] })...)
+}
+
 // firstForwarded tries a request with some decoded paths, of which it skips empty ones. The request's host may have a port.
-func firstForwarded(site *treatment.Site, req treatment.Request, paths []string, pool string) (probeRequest, bool) {
-	public := &url.URL{Scheme: req.Scheme(), Host: req.Host}
+func firstForwarded(state *inventory.State, req treatment.Request, paths []string, pool string) (probeRequest, bool) {
+	public := &url.URL{Scheme: req.Scheme(), Host: req.Host, RawQuery: req.Query}
 	req.Host = public.Hostname()
+	site := treatment.DeclaredSiteOf(state, req.Host)
 	for _, candidate := range paths {
 		public.Path, _, _ = strings.Cut(candidate, "?")
 		if public.Path == "" {
@@ -139,21 +165,31 @@ func firstForwarded(site *treatment.Site, req treatment.Request, paths []string,
 		}
 		req.Path = public.EscapedPath()
 
-		outcomes := site.Treat(req).Outcomes
-		i := slices.IndexFunc(outcomes, func(o treatment.Outcome) bool { return o.Response == nil && o.Pool.Name == pool })
-		if i >= 0 {
-			return probeRequest{public, forward(&req, public.Host, &outcomes[i]), outcomes[i].Timeout.Value}, true
+		if outcome := outcomeIn(pool, site, req); outcome != nil && outcome.Response == nil {
+			return probeRequest{public, req, outcome}, true
 		}
 	}
 	return probeRequest{}, false
 }
 
-// forward returns the request that a droplet gets. It is a GET request even for a route of other methods, which might change data.
-func forward(req *treatment.Request, host string, o *treatment.Outcome) *http.Request {
-	decoded, _ := url.PathUnescape(o.ForwardedPath)
-	header := o.RequestHeaders.Apply(req.Header, 0)
+// outcomeIn returns what happens to a request that is assigned to a pool, or nil if it never is.
+func outcomeIn(pool string, site *treatment.Site, req treatment.Request) *treatment.Outcome {
+	outcomes := site.Treat(req).Outcomes
+	for i := range outcomes {
+		if o := &outcomes[i]; o.Pool != nil && o.Pool.Name == pool {
+			return o
+		}
+	}
+	return nil
+}
+
+// forwarded returns the request that a droplet gets. It is a GET request even for a route of other methods, which might change data.
+func (r *probeRequest) forwarded() *http.Request {
+	escaped := r.outcome.ForwardedPath
+	decoded, _ := url.PathUnescape(escaped)
+	header := r.outcome.RequestHeaders.Apply(r.client.Header, 0)
 	return &http.Request{
-		Method: http.MethodGet, URL: &url.URL{Scheme: "http", Host: host, Path: decoded, RawPath: o.ForwardedPath, RawQuery: req.Query},
+		Method: http.MethodGet, URL: &url.URL{Scheme: "http", Host: r.public.Host, Path: decoded, RawPath: escaped, RawQuery: r.client.Query},
 		Header: header, Host: header.Get("Host"),
 	}
 }
