@@ -23,14 +23,15 @@ type skeleton struct {
 // of other servers and comments included.
 func skeletonOf(file []byte) skeleton {
 	_, file = cutConnectionLimit(file)
-	file = mapName.ReplaceAll(file, nil) // another map is loaded at run time
+	file = withoutMapNames(file) // another map is loaded at run time
 	s := skeleton{text: make([]byte, 0, 8192), options: map[string][]string{}, backups: map[string]bool{}}
 	section := ""
+	words := make([][]byte, 0, 3)
 	for line := range bytes.Lines(file) {
 		if bytes.Contains(line, []byte(checkSpreadMark)) {
 			line = []byte(checkSpreadMark + "\n")
 		}
-		words := bytes.Fields(line)
+		words = appendFirstWords(words[:0], line)
 		if len(words) > 1 && slices.Contains(SectionKinds, string(words[0])) {
 			section = ""
 			if kind := string(words[0]); kind == "backend" || kind == "listen" {
@@ -53,9 +54,35 @@ func skeletonOf(file []byte) skeleton {
 	return s
 }
 
+// appendFirstWords appends the words of a line until the slice is full.
+func appendFirstWords(words [][]byte, line []byte) [][]byte {
+	for word := range bytes.FieldsSeq(line) {
+		if len(words) == cap(words) {
+			break
+		}
+		words = append(words, word)
+	}
+	return words
+}
+
+// withoutMapNames removes each mapName from a file. It matches only the ends of names, because a search of the whole file takes longer than
+// rendering it.
+func withoutMapNames(file []byte) []byte {
+	const longest = len(".settings-0123456789abcdef.map")
+	rest := make([]byte, 0, len(file))
+	for part := range bytes.SplitAfterSeq(file, []byte(".map")) {
+		tail := max(0, len(part)-longest)
+		if found := mapName.FindIndex(part[tail:]); found != nil {
+			part = part[:tail+found[0]]
+		}
+		rest = append(rest, part...)
+	}
+	return rest
+}
+
 // EqualExceptMaps reports whether two files differ only in the contents of their maps, as after most changes of routes.
 func EqualExceptMaps(a, b []byte) bool {
-	return len(a) == len(b) && bytes.Equal(mapName.ReplaceAll(a, nil), mapName.ReplaceAll(b, nil))
+	return len(a) == len(b) && bytes.Equal(withoutMapNames(a), withoutMapNames(b))
 }
 
 // HasSameSkeleton reports whether two files differ in nothing that a reload alone would

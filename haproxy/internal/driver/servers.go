@@ -243,16 +243,14 @@ func (s *servers) findUnusual(want *config.Config) {
 // its servers are known to have separate ones.
 func separateIDs(before, cfg *config.Config) {
 	shared := cfg.Backends // others have it, too
+	// seen has a bit for each ID, in words of 64. It is a map because the IDs of existing servers are high and far apart.
+	seen := map[uint32]uint64{}
 	for i := range shared {
 		servers := shared[i].Servers
 		if before != nil && i < len(before.Backends) && lists.IsSame(before.Backends[i].Servers, servers) {
 			continue
 		}
-		highest := uint32(0)
-		for j := range servers {
-			highest = max(highest, min(servers[j].ServerID, config.MaxServerID))
-		}
-		seen := make([]uint64, highest/64+1) // a bit for each
+		clear(seen)
 		for j := range servers {
 			id := servers[j].ServerID
 			if id == 0 || id > config.MaxServerID {

@@ -10,7 +10,8 @@ import (
 // Receivers returns the sorted names of the pools that get the requests for a pool's routes: those with a weight in its split, or else
 // the pool itself. A split of only some routes does not count.
 func Receivers(p *inventory.Pool) []string {
-	if p.Backend.HasRouteSplit() {
+	hasNoSplit := len(p.Backend.Split) == 0 && p.Shift == nil
+	if hasNoSplit || p.Backend.HasRouteSplit() {
 		return []string{p.Name}
 	}
 	return slices.Sorted(maps.Keys(p.SplitWeights()))
