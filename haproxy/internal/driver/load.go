@@ -74,6 +74,17 @@ func earliestNextLoad(cfg *config.Config, now time.Time) time.Time {
 	return now.Add(time.Duration(len(cfg.Backends)) * perPool)
 }
 
+// awaitFurtherPools postpones the load of very many new pools. An apply stores 60 in each transaction, so more are likely to follow.
+func (w *reconciler) awaitFurtherPools(before *config.Config) {
+	const veryMany, wait = 50, time.Second
+	if before == nil || len(w.desired.Backends)-len(before.Backends) < veryMany {
+		return
+	}
+	if w.loaded.state == previousConfig && !w.loading.isDue() {
+		w.loading.retryAt = w.o.Now().Add(wait)
+	}
+}
+
 // stopGathering has any other change than new pools loaded at once. A pool's servers may need its new settings, such as TLS.
 func (w *reconciler) stopGathering() {
 	isGathering := w.loading.config == nil && !w.loading.retryAt.IsZero() && w.loaded.state == previousConfig

@@ -178,6 +178,7 @@ func (w *reconciler) acceptPending() {
 	w.servers.findUnusual(&p.config)
 	w.recordDrains()
 	w.copies.Use(&p.config, w.desired)
+	before := w.desired
 	w.desired, w.servers.desired = &p.config, &p.config
 	w.servers.advanceRamps() // a file may be written before the next converge
 	w.servers.updatePanic(w.sampling.last)
@@ -187,6 +188,7 @@ func (w *reconciler) acceptPending() {
 	}
 	w.servers.compare(differ...)
 	w.loading.desiredChanged(w.desired)
+	w.awaitFurtherPools(before)
 	w.stopGathering()
 	w.file.markChanged()
 }
