@@ -10,7 +10,18 @@ import (
 	"github.com/doproxy/doproxy/internal/model/probing"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/serving"
+	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
+)
+
+// Moves that are probed together take effect together. Every node compiles all routes after each transaction, so one for each pool would
+// make the cost of many moves quadratic.
+const (
+	// maxMoveGap is how long moves wait for the next one to pass, and so the most that a probe that hangs delays them. It exceeds the
+	// second for which the scheduler may start no probe.
+	maxMoveGap = 1500 * time.Millisecond
+	// moveInterval is how often routes move while others keep passing, as when one slow server gets all probes.
+	moveInterval = 10 * time.Second
 )
 
 // changeKind is a kind of change that gets a check.
@@ -31,6 +42,25 @@ type checkKey struct {
 
 // UpdateChecks keeps a check for each change in a state that needs one. The change then waits for the probes of CheckNeeds.
 func (e *Evidence) UpdateChecks(s *inventory.State, now time.Time) {
+	if !e.hasChecksOf(s) {
+		e.selectChecks(s, now)
+	}
+	for _, c := range e.checks {
+		c.update(now)
+	}
+}
+
+// hasChecksOf reports whether there are checks, and they were selected for a stored state's revision. Each probe that ends brings a plan,
+// mostly for the same state.
+func (e *Evidence) hasChecksOf(s *inventory.State) bool {
+	for _, c := range e.checks {
+		return s.Revision != 0 && c.with.State.Revision == s.Revision
+	}
+	return false
+}
+
+// selectChecks gives each change a check, and each check its two sides in a state.
+func (e *Evidence) selectChecks(s *inventory.State, now time.Time) {
 	known := e.checks
 	e.checks = map[checkKey]*check{}
 	keep := func(key checkKey, with, without probing.Target) *check {
@@ -58,9 +88,6 @@ func (e *Evidence) UpdateChecks(s *inventory.State, now time.Time) {
 			c := keep(checkKey{backendChange, p.Name, p.Name, int64(staged.Mod)}, with, without)
 			c.isSameApplication = staged.Former.Port == p.Backend.Port
 		}
-	}
-	for _, c := range e.checks {
-		c.update(now)
 	}
 }
 
@@ -109,6 +136,36 @@ func (e *Evidence) checkResult(kind changeKind, pool string) (isPending bool, fa
 	}
 	return isPending, failure
 }
+
+// sharedMoveTime returns until when a pool whose move has passed waits for the others. It is zero if none of them awaits the result of
+// its first probe: one that has failed a probe may need long.
+func (e *Evidence) sharedMoveTime(pool string) time.Time {
+	var own, latest time.Time
+	isAnyUnprobed := false
+	for key, c := range e.checks {
+		switch {
+		case key.kind != routeMove:
+		case !c.hasPassed():
+			isAnyUnprobed = isAnyUnprobed || c.isUnprobed()
+		case key.pool == pool:
+			own = timing.Later(own, c.lastRunEnded())
+		default:
+			latest = timing.Later(latest, c.lastRunEnded())
+		}
+	}
+	if !isAnyUnprobed {
+		return time.Time{}
+	}
+
+	endOfGap := timing.Later(own, latest).Add(maxMoveGap)
+	endOfInterval := own.Truncate(moveInterval).Add(moveInterval)
+	return timing.Sooner(endOfGap, endOfInterval)
+}
+
+func (c *check) isUnprobed() bool { return c.runs == 0 && c.run.attempts == 0 }
+
+// lastRunEnded is valid until another run begins, and so for a check that has passed.
+func (c *check) lastRunEnded() time.Time { return c.next.Add(-probing.SlowPace) }
 
 // withMovingHosts returns a pool with only the hosts that are moving, if it lists any. The old pool may reject the others.
 func withMovingHosts(p *inventory.Pool) *inventory.Pool {

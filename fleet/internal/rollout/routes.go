@@ -72,8 +72,8 @@ func holdOfRoutes(p *draft.Pool, evidence *Evidence, keepers []string) *routeHol
 	if why, fix := reasonToKeepRoutes(p, servers); why != "" {
 		return &routeHold{"routes ", condition.RoutePending, why, fix}
 	}
-	if isPending || failure != nil {
-		return &routeHold{"routes ", condition.RoutePending, "it has not passed a probe yet", ""}
+	if isPending || failure != nil || p.Notes.WaitUntil(evidence.sharedMoveTime(p.Name())) {
+		return &routeHold{"routes ", condition.RoutePending, "probes are still in progress", ""}
 	}
 	if s.StagedBackends.Get(p.Name()).IsProbed(p.Record()) { // the probe has passed with settings that only one node has
 		return &routeHold{"routes ", condition.RoutePending, "its backend change is still being tested", ""}
