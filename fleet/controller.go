@@ -83,6 +83,7 @@ type controller struct {
 	decide    func(Input) Decision // Plan, or a test's wrapper
 	facts     *Facts               // nil before the first plan
 	state     *inventory.State     // of the last plan
+	decided   time.Time            // when decide was last called
 	evidence  rollout.Evidence
 	tags      keptTags
 	listError string // of the last list, or ""
@@ -100,7 +101,12 @@ func (c *controller) plan(v control.View) control.Plan {
 	if c.ProbeChange != nil {
 		c.evidence.UpdateChecks(v.State, v.Now)
 	}
+	if plan, isEnough := c.planOnlyProbes(v); isEnough {
+		return plan
+	}
+
 	c.state = v.State
+	c.decided = v.Now
 	in := Input{Now: v.Now, Ahead: v.WallAhead, Settings: c.Settings, UID: c.UID, State: v.State, Facts: c.facts, Budget: v.Budget}
 	in.shares, in.evidence = v.Shares, c.evidence
 	if c.Floor != nil {

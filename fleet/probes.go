@@ -9,6 +9,22 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
+// decisionInterval is the least time between two decisions about the same state while many moves are probed.
+const decisionInterval = 500 * time.Millisecond
+
+// planOnlyProbes returns a plan without a decision, and whether that is enough for now. A server that many pools share gets their probes
+// one by one, and a decision about all pools after each would take quadratic time.
+func (c *controller) planOnlyProbes(v control.View) (plan control.Plan, isEnough bool) {
+	plan.Next = c.decided.Add(decisionInterval)
+	isDecisionDue := v.State != c.state || !v.Now.Before(plan.Next)
+	if isDecisionDue || !c.evidence.IsProbingManyMoves() {
+		return control.Plan{}, false
+	}
+
+	c.planProbes(&plan, v.State, v.Now)
+	return plan, true
+}
+
 // planProbes adds the probes that changes need to a plan. Rollouts come first, so that many route moves cannot delay their droplets.
 func (c *controller) planProbes(plan *control.Plan, s *inventory.State, now time.Time) {
 	if c.Probe != nil {

@@ -162,6 +162,20 @@ func (e *Evidence) sharedMoveTime(pool string) time.Time {
 	return timing.Sooner(endOfGap, endOfInterval)
 }
 
+// IsProbingManyMoves reports whether there are many checks, and a move still awaits the result of its first probe.
+func (e *Evidence) IsProbingManyMoves() bool {
+	const many = 20
+	if len(e.checks) <= many {
+		return false
+	}
+	for key, c := range e.checks {
+		if key.kind == routeMove && c.isUnprobed() {
+			return true
+		}
+	}
+	return false
+}
+
 func (c *check) isUnprobed() bool { return c.runs == 0 && c.run.attempts == 0 }
 
 // lastRunEnded is valid until another run begins, and so for a check that has passed.
