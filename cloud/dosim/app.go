@@ -31,6 +31,7 @@ type app struct {
 	requests  atomic.Int64
 	responses atomic.Pointer[responses]
 	places    atomic.Pointer[places]
+	handler   atomic.Pointer[http.Handler] // see Options.Application
 
 	port      int // where server listens without TLS
 	server    *http.Server
@@ -128,6 +129,15 @@ func (a *app) setBehaviour(b Behaviour) {
 	a.setConcurrency(b.Concurrency)
 }
 
+// setHandler replaces the built-in responses, or restores them if h is nil.
+func (a *app) setHandler(h http.Handler) {
+	if h == nil {
+		a.handler.Store(nil)
+		return
+	}
+	a.handler.Store(&h)
+}
+
 // places has an element for each request that is worked on, and room for as many as may be at once.
 type places chan struct{}
 
@@ -165,6 +175,10 @@ func (a *app) serve(w http.ResponseWriter, r *http.Request) {
 	}
 	a.requests.Add(1)
 	if !pause(r, time.Duration(a.latency.Load())) {
+		return
+	}
+	if h := a.handler.Load(); h != nil {
+		(*h).ServeHTTP(w, r)
 		return
 	}
 	release, ok := a.acquire(r)

@@ -55,6 +55,9 @@ func (s *Sim) openApp(d *droplet) {
 		return
 	}
 	a.close()
+	if s.options.Application != nil {
+		a.setHandler(s.options.Application(d.view()))
+	}
 	err := a.open(&s.options, port, s.authority)
 	if err == nil {
 		err = a.setNetwork(s.state.Networks[d.Region], s.state.isIsolated(d)) // of the listeners that are open now

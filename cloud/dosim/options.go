@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/http"
 	"net/netip"
 	"slices"
 	"time"
@@ -82,6 +83,9 @@ type Options struct {
 	// Behaviours are how droplets misbehave, by what they are made from; of several that select
 	// a droplet the last counts.
 	Behaviours []BehaviourRule
+	// Application is called each time that a droplet's application starts. The handler that it returns serves the droplet's requests in
+	// place of the built-in responses, which nil selects. Application must not call the simulator, and may be nil.
+	Application func(DropletView) http.Handler
 
 	// WithdrawnImages are slugs of the catalogue that have reached their end of life, as debian-12-x64 has at DigitalOcean: they are
 	// not listed, a get returns 404, and a create or rebuild returns 422.

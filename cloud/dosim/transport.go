@@ -86,6 +86,9 @@ func (s *Sim) ServeIfWell(host, path string) bool {
 	if a == nil || link.outage.Load() != nil || a.latency.Load() != 0 || a.responses.Load().behaviour != (Behaviour{}) {
 		return false
 	}
+	if a.handler.Load() != nil {
+		return false
+	}
 	a.requests.Add(1)
 	return true
 }
