@@ -89,6 +89,11 @@ type Options struct {
 	SSHFault func() error
 	// OnJoin receives each node that is added later, from any goroutine, before CurrentNodes has it. It may be nil.
 	OnJoin func(n *Node)
+	// RealisticChecks has HAProxy check each server on its own schedule, with the configured timeout, rise and fall, also during Skip.
+	// Otherwise it checks all servers together, which is cheaper, and waits for 2 s.
+	RealisticChecks bool
+	// Log receives the logs of the agents and of DigitalOcean. The default is the test's output.
+	Log io.Writer
 }
 
 // Cluster is a running cluster. Its methods end the test when something fails.
@@ -156,6 +161,9 @@ func start(t *testing.T, o Options) *Cluster {
 	if o.Nodes == 0 {
 		o.Nodes = 3
 	}
+	if o.Log == nil {
+		o.Log = t.Output()
+	}
 	o.LaunchName = cmp.Or(o.LaunchName, clusterName)
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &Cluster{
@@ -163,7 +171,7 @@ func start(t *testing.T, o Options) *Cluster {
 		Registry: registrysim.New(dosim.DefaultDropletPort),
 		machines: &machines{}, agents: &sync.WaitGroup{},
 	}
-	c.logger = slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+	c.logger = slog.New(slog.NewTextHandler(o.Log, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 		if a.Key == slog.TimeKey {
 			a.Value = slog.DurationValue(c.Elapsed())
 		}

@@ -48,6 +48,8 @@ type HAProxy struct {
 	cut         map[string]bool                 // the droplets that it does not reach
 	isCutOff    bool                            // it reaches none
 
+	startChecking func(key string, s *server) // nil without Options.RealisticChecks
+
 	onCertificates func([]*haproxy.Certificate)
 	certificates   map[string]*haproxy.Certificate // by name; never changed in place
 }
@@ -67,6 +69,8 @@ type server struct {
 	isNew     bool // it gets no requests before its first check has ended
 	counts    runtime.Totals
 	times     inventory.ResponseTimes // since the last sample of the pool's generations
+	checks    checkState              // only with Options.RealisticChecks
+	share     share                   // only for requests of a Frontend
 }
 
 const (
@@ -174,6 +178,11 @@ func (h *HAProxy) IsRunning() bool {
 func (h *HAProxy) Backend(pool string) *haproxy.Backend {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	return h.findBackend(pool)
+}
+
+// findBackend is Backend while h.mu is held.
+func (h *HAProxy) findBackend(pool string) *haproxy.Backend {
 	for _, b := range h.config.Backends {
 		if b.Name == pool {
 			return &b
@@ -248,7 +257,8 @@ func (h *HAProxy) forward(ctx context.Context, s *server, path string, needsBody
 }
 
 func (s *server) isServing() bool {
-	return (s.health.Checked || !s.isNew) && s.health.Up && s.health.Weight > 0
+	isUp := s.health.Up || s.checks.isUp
+	return (s.health.Checked || !s.isNew) && isUp && s.health.Weight > 0
 }
 
 // serving returns the servers of a pool that get new requests. h.mu is held.
@@ -293,6 +303,13 @@ func (h *HAProxy) apply(cfg haproxy.Config) error {
 			}
 			checked := netip.AddrPortFrom(s.Address, cmp.Or(b.For(&s).HealthCheckPort, s.Port))
 			known.hostname, known.healthURL = s.Hostname, "http://"+checked.String()+b.For(&s).HealthCheckPath
+			if known.health.Weight == 0 {
+				known.share = share{since: time.Now(), ramp: s.Ramp}
+			}
+			if h.startChecking != nil && !known.checks.isRunning {
+				known.checks.isRunning = true
+				h.startChecking(key, known)
+			}
 			known.health.Weight, known.interval = int(s.Weight), cmp.Or(b.CheckInter, checkInterval)
 			servers[key] = known
 		}

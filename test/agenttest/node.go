@@ -60,6 +60,9 @@ func newNode(c *Cluster, name string) *Node {
 	n.life, n.endLife = context.WithCancel(c.ctx)
 	n.Install(Binary{Version: "test"})
 	close(n.ended)
+	if c.options.RealisticChecks {
+		n.HAProxy.startChecking = func(key string, s *server) { go n.HAProxy.checkUntilRemoved(n.machine, key, s) }
+	}
 	n.startChecks()
 	return n
 }
@@ -68,7 +71,9 @@ func newNode(c *Cluster, name string) *Node {
 func (n *Node) startChecks() {
 	var ctx context.Context
 	ctx, n.stopChecks = context.WithCancel(n.machine)
-	go n.HAProxy.run(ctx)
+	if !n.cluster.options.RealisticChecks {
+		go n.HAProxy.run(ctx)
+	}
 }
 
 // Dir is the folder of the node's files.

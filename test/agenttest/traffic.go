@@ -21,10 +21,28 @@ func statusOf(err error) (status int, isFromApp bool) {
 	if response, ok := errors.AsType[*statusError](err); ok {
 		return response.code, true
 	}
-	if err != nil {
+	switch {
+	case errors.Is(err, errAbandoned):
+		return http.StatusBadRequest, false
+	case errors.Is(err, errServerTimeout):
+		return http.StatusGatewayTimeout, false
+	case err != nil:
 		return http.StatusServiceUnavailable, false
 	}
 	return http.StatusOK, true
+}
+
+// terminationOf returns the termination code that HAProxy logs for the outcome of a request.
+func terminationOf(err error) string {
+	switch _, isFromApp := statusOf(err); {
+	case isFromApp:
+		return "--"
+	case errors.Is(err, errAbandoned):
+		return "CH"
+	case errors.Is(err, errServerTimeout):
+		return "sH"
+	}
+	return "SC"
 }
 
 // SetClientAddress sets the address from which later requests come. The default is a public one.
@@ -37,9 +55,9 @@ func (h *HAProxy) SetClientAddress(address string) {
 // logRequest adds a line in HAProxy's HTTP log format to the buffer.
 func (h *HAProxy) logRequest(pool, server, path string, took time.Duration, err error) {
 	status, isFromApp := statusOf(err)
-	latency, termination := took.Milliseconds(), "--"
+	latency := took.Milliseconds()
 	if !isFromApp {
-		latency, termination = -1, "SC"
+		latency = -1
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -53,7 +71,7 @@ func (h *HAProxy) logRequest(pool, server, path string, took time.Duration, err 
 		`<134>1 %s - haproxy 1 - - host=%s.test %s:%d [-] doproxy %s/%s `+
 			`0/0/0/%d/%d %d 100 - - %s-- 1/1/0/0/0 0/0 "GET %s HTTP/1.1"`+"\n",
 		time.Now().Format(time.RFC3339Nano), pool, cmp.Or(h.clientAddress, "198.51.100.7"), uint16(h.turn),
-		pool, server, latency, took.Milliseconds(), status, termination, path)
+		pool, server, latency, took.Milliseconds(), status, terminationOf(err), path)
 }
 
 // countTraffic updates the traffic counters of a sample while HAProxy runs. d.mu is held.
@@ -88,5 +106,10 @@ func (d *driver) ReadLogs(context.Context) (map[int]string, error) {
 // SampleLog accepts any sampling, and still logs every request.
 func (d *driver) SampleLog(context.Context, map[string]int) ([]string, error) { return nil, nil }
 
-// CountHung is never called, because simulated clients wait for their responses.
-func (d *driver) CountHung(haproxy.HungRequest) {}
+// CountHung counts an abandoned request as a failure. Only the clients of a Frontend abandon requests.
+func (d *driver) CountHung(r haproxy.HungRequest) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.counters.AddHung(r)
+	d.traffic.AddHung(r)
+}
