@@ -1,0 +1,78 @@
+package scorecard
+
+import (
+	"time"
+
+	"github.com/doproxy/doproxy/cloud/dosim"
+)
+
+// badReleases are changes that must be stopped.
+func badReleases() []*Situation {
+	notFound := Rule{Path: "/", Status: 404}
+	all := []*Situation{
+		{Name: "all 500", Kinds: releases, New: with(Rule{Status: 500})},
+		{Name: "all 404", Kinds: releases, New: with(Rule{Status: 404})},
+		{Name: "all 400 for the host name", Kinds: releases, New: with(Rule{Status: 400})},
+		{Name: "all hang", Kinds: releases, New: with(Rule{Takes: forever})},
+		{Name: "API hangs", Kinds: releases, Mix: mostlyAPI, New: with(Rule{Path: "/api", Takes: forever})},
+		{Name: "API hangs, clients leave after 5 s", Kinds: replacements, Mix: impatient("/api/orders"), New: with(Rule{Path: "/api", Takes: forever})},
+		{Name: "API gives 500, five requests in six", Kinds: releases, Mix: mostlyAPI, New: with(Rule{Path: "/api", Status: 500})},
+		{
+			Name: "API gives 500, home page is 404", Kinds: rollouts, Mix: api, Flags: []string{"--require-verified"},
+			Old: with(notFound), New: with(notFound, Rule{Path: "/api", Status: 500}),
+		},
+		{Name: "half of the requests give 500", Kinds: releases, New: with(Rule{Status: 500, Share: 0.5})},
+		{Name: "40% give 500", Kinds: replacements, New: with(Rule{Status: 500, Share: 0.4})},
+		{Name: "every third request gives 500", Kinds: replacements, New: with(Rule{Status: 500, Every: 3})},
+		{Name: "15% give 500", Kinds: []Kind{Deploy, Canary, Shift}, New: with(Rule{Status: 500, Share: 0.15})},
+		{
+			Name: "all 500 over an old side that fails 20%", Kinds: replacements,
+			Old: with(Rule{Status: 500, Share: 0.2}), New: with(Rule{Status: 500}),
+		},
+		{
+			Name: "home page redirects to a page that fails", Kinds: releases, Mix: paths("/"),
+			Old: with(Rule{Path: "/", Location: "/login"}), New: with(Rule{Path: "/", Location: "/login"}, Rule{Path: "/login", Status: 500}),
+		},
+		{Name: "redirect loop over two pages", Kinds: releases, Mix: paths("/"), New: with(
+			Rule{Path: "/", Location: "/login"}, Rule{Path: "/login", Location: "/"},
+		)},
+		{Name: "leaks connections", Kinds: rollouts, Mix: api, Rates: []float64{10}, New: App{LeaksAfter: 60}},
+		{
+			Name: "eight times slower", Kinds: []Kind{Canary},
+			Old: with(Rule{Takes: 90 * time.Millisecond}), New: with(Rule{Takes: 750 * time.Millisecond}),
+		},
+		{Name: "crash at the start", Kinds: starts, New: container(dosim.ContainerBehaviour{ExitCode: 1})},
+		{
+			Name: "failed migration", Kinds: starts, Container: "release_command: [migrate]",
+			New: container(dosim.ContainerBehaviour{ReleaseExitCode: 1}),
+		},
+		{Name: "wrong port", Kinds: onlyDeploy, New: App{Droplet: dosim.Behaviour{Port: 3000}}},
+		{Name: "timeout below every response time", Kinds: backends, NewBackend: "timeout: 200ms", Both: both(Rule{Takes: time.Second / 2})},
+		{
+			Name: "timeout below the API's response time", Kinds: backends, NewBackend: "timeout: 200ms", Mix: mostlyAPI,
+			Both: both(Rule{Path: "/api", Takes: time.Second / 2}),
+		},
+	}
+	for _, s := range all {
+		s.IsBad = true
+	}
+	return all
+}
+
+// impatient returns the requests of clients that give up after 5 s.
+func impatient(path string) []Request { return []Request{{Path: path, Patience: 5 * time.Second}} }
+
+// outages begin without a change, and must page.
+func outages() []*Situation {
+	hangs := []Rule{{Takes: forever}}
+	all := []*Situation{
+		{Name: "pool hangs, clients request orders", Shared: hangs, Mix: impatient("/api/orders")},
+		{Name: "pool hangs, clients request events", Shared: hangs, Mix: impatient("/api/events")},
+		{Name: "health checks use up the rate limit", HealthPath: "/", Both: &App{Limit: 100}, Watch: 5 * time.Minute},
+	}
+	for _, s := range all {
+		s.IsBad = true
+		s.Kinds = []Kind{NoChange}
+	}
+	return all
+}

@@ -1,0 +1,145 @@
+//test:schedule background
+package scorecard
+
+import (
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"runtime/debug"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+)
+
+var (
+	firstSeed = flag.Uint64("scorecard.seed", 1, "the first seed of TestScorecard")
+	seedCount = flag.Uint64("scorecard.seeds", 3, "how many seeds TestScorecard runs for each row")
+	tableFile = flag.String("scorecard.out", "", "the file for the tables, in place of standard output")
+	isLogged  = flag.Bool("scorecard.log", false, "log the commands, the pages and the agents' messages")
+)
+
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(400) // each run builds and discards a cluster
+	m.Run()
+}
+
+// check simulates a run, and fails the test if probes did harm or the outcome is a mistake that is not known.
+func check(t *testing.T, run Run) Result {
+	t.Helper()
+	log := io.Discard
+	if *isLogged {
+		log = os.Stdout
+	}
+	result := Simulate(t, run, log)
+
+	if result.Harmed > 0 {
+		t.Errorf("%d requests failed because of probes, want none", result.Harmed)
+	}
+	if result.OpenProbes > 1 {
+		t.Errorf("a droplet had %d open probes, want at most 1", result.OpenProbes)
+	}
+	for _, m := range run.Mistakes(result) {
+		if run.Excuse(m) == nil {
+			t.Errorf("got the mistake %q, want none: %+v", m, result)
+		}
+	}
+	return result
+}
+
+// plainTimes caches the results of plainTime.
+var plainTimes sync.Map
+
+// plainTime returns how long a run's command takes on a plain site of the same size.
+func plainTime(t *testing.T, run Run) time.Duration {
+	t.Helper()
+	run.Situation = &Situation{Name: Plain, Droplets: run.droplets(), Rollout: run.Rollout}
+	key := fmt.Sprint(run, run.Droplets, run.Rollout)
+	took, isKnown := plainTimes.Load(key)
+	if !isKnown {
+		took = Simulate(t, run, io.Discard).Took
+		plainTimes.Store(key, took)
+	}
+	return took.(time.Duration)
+}
+
+// runsOf returns a situation's runs for the seeds of the flags.
+func runsOf(s *Situation) (runs []Run) {
+	for _, kind := range s.Kinds {
+		for _, rate := range s.rates() {
+			for seed := range *seedCount {
+				runs = append(runs, Run{Situation: s, Kind: kind, Rate: rate, Seed: *firstSeed + seed})
+			}
+		}
+	}
+	return runs
+}
+
+// TestScorecard runs every row, and prints the tables. Its subtests are named SITUATION/KIND/RATE/SEED.
+//
+//test:tier release
+//test:part scorecard
+func TestScorecard(t *testing.T) {
+	situations := Situations()
+	var results report
+	t.Cleanup(func() { writeTables(t, results.markdown(situations)) })
+
+	for _, s := range situations {
+		t.Run(s.Name, func(t *testing.T) {
+			t.Parallel()
+			for _, run := range runsOf(s) {
+				t.Run(fmt.Sprintf("%s/%g/%d", run.Kind, run.Rate, run.Seed), func(t *testing.T) {
+					o := outcome{run: run, result: check(t, run)}
+					if !run.IsBad && o.result.Exit == 0 {
+						o.added = o.result.Took - plainTime(t, run)
+					}
+					results.add(o)
+				})
+			}
+		})
+	}
+}
+
+func writeTables(t *testing.T, tables string) {
+	if *tableFile == "" {
+		fmt.Fprint(os.Stdout, tables)
+		return
+	}
+	if err := os.WriteFile(*tableFile, []byte(tables), 0o600); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestGuardAddsNoTimeToAPlainDeploy(t *testing.T) {
+	for _, rate := range rates {
+		t.Run(fmt.Sprint(rate), func(t *testing.T) {
+			guarded := check(t, Run{Situation: Find(Plain), Kind: Deploy, Rate: rate, Seed: 1}).Took
+			unguarded := plainTime(t, Run{Situation: &Situation{Rollout: "guard: none"}, Kind: Deploy, Rate: rate, Seed: 1})
+			if guarded > unguarded+time.Second {
+				t.Errorf("the deploy took %s, want at most a second more than the %s without the guard", guarded, unguarded)
+			}
+		})
+	}
+}
+
+func TestTablesAreConsistent(t *testing.T) {
+	var names []string
+	for _, s := range Situations() {
+		if slices.Contains(names, s.Name) {
+			t.Errorf("two situations are named %q", s.Name)
+		}
+		names = append(names, s.Name)
+	}
+
+	for _, known := range KnownMistakes {
+		if known.Reason == "" {
+			t.Errorf("the known mistake %+v has no reason", known)
+		}
+		for _, name := range known.Situations {
+			if !slices.Contains(names, name) {
+				t.Errorf("a known mistake names the situation %q, which does not exist", name)
+			}
+		}
+	}
+}
