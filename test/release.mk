@@ -1,7 +1,7 @@
 # `make test-release` runs what .ci/run leaves out. The Makefile includes this file. Each part is a target release-NAME.
 
 # The "Release tests" workflow runs these on GitHub.
-HOSTED_PARTS := macos matrices old-releases regressions seeds sites certificates option-pairs uploads race experimental-haproxy
+HOSTED_PARTS := macos matrices old-releases regressions seeds sites certificates option-pairs uploads scorecard race experimental-haproxy
 MACHINE_PARTS := faults machines etcd upgrades runbooks year live-rehearsal examples
 ALL_PARTS := $(HOSTED_PARTS) $(MACHINE_PARTS)
 PARTS = $(ALL_PARTS)
@@ -12,7 +12,7 @@ test-release: ## what a release must pass beyond .ci/run, or only PARTS='faults 
 	@tools/run-steps --keep-going bin/release.log $(PARTS:%=release-%)
 
 # Tests join these parts with //test:part NAME.
-DECLARED_PARTS := old-releases uploads $(MACHINE_PARTS)
+DECLARED_PARTS := old-releases uploads scorecard $(MACHINE_PARTS)
 $(DECLARED_PARTS:%=release-%): release-%:
 	@$(RUNTESTS) -release -suite $* $(PACKAGES)
 
@@ -48,6 +48,15 @@ release-uploads: release-uploads-launched haproxy
 release-uploads-launched: bin/haproxy-trixie/haproxy bin/runtests
 	@tools/install-missing node:nodejs gunicorn
 	@$(call WITH_HAPROXY,trixie) $(RUNTESTS) -release -suite uploads -results bin/results/$@.jsonl ./haproxy
+
+.PHONY: release-scorecard-simulated
+release-scorecard: PACKAGES = ./test/e2e
+release-scorecard: release-scorecard-simulated test-core-programs
+release-scorecard-simulated: SEED = 1
+release-scorecard-simulated: bin/runtests
+	@mkdir -p bin/results && : >bin/results/scorecard.md
+	@$(RUNTESTS) -release -suite scorecard -flags '-scorecard.seed=$(SEED) -scorecard.out=$(CURDIR)/bin/results/scorecard.md' \
+		./test/scorecard; status=$$?; cat bin/results/scorecard.md; exit $$status
 
 # `make race` has all that inventory/raft can run: hashicorp/raft 1.8.0 has a data race when a member's address changes.
 release-race: PACKAGES = $(filter-out ./inventory/raft/,$(CONCURRENT))
