@@ -271,11 +271,12 @@ func (c *Cluster) executeOn(nodes []*Node, answer string, stdout, stderr io.Writ
 		_, _ = io.WriteString(stderr, "no load balancer exists")
 		return 1
 	}
+	env := c.options.Env // cobra keeps every command in a global map, so a closure over c would keep the whole cluster
 	root := &cobra.Command{Use: "doproxy"}
 	cli.Add(root, cli.Options{
 		Parse:  config.ParseProto,
 		Format: func(d cli.Document) ([]byte, error) { return config.FormatProto(d.Pools, d.Settings, "") },
-		Getenv: func(name string) string { return c.options.Env[name] },
+		Getenv: func(name string) string { return env[name] },
 		Dial:   c.network.Dial,
 
 		Terminal:    terminaltest.Size,

@@ -68,7 +68,7 @@ func outages() []*Situation {
 	all := []*Situation{
 		{Name: "pool hangs, clients request orders", Shared: hangs, Mix: impatient("/api/orders")},
 		{Name: "pool hangs, clients request events", Shared: hangs, Mix: impatient("/api/events")},
-		{Name: "health checks use up the rate limit", HealthPath: "/", Both: &App{Limit: 100}, Watch: 5 * time.Minute},
+		{Name: "health checks use up the rate limit", HealthPath: "/", Both: &App{Limit: 100}, Delay: 3 * time.Minute},
 	}
 	for _, s := range all {
 		s.IsBad = true

@@ -11,7 +11,7 @@ const (
 	Undone Mistake = "undone"
 	// Kept is a bad change after which the old side is out of service. A first release has no old side, and is kept if its command succeeds.
 	Kept Mistake = "kept"
-	// FalsePage is a page about a good change during which at most 1% of the requests failed.
+	// FalsePage is a page about a good change, in a run in which at most 1% of the requests failed.
 	FalsePage Mistake = "false page"
 	// MissedPage is a site that is still failing at the end, and has not paged.
 	MissedPage Mistake = "missed page"
@@ -26,7 +26,7 @@ func (r Run) Mistakes(result Result) (all []Mistake) {
 		all = append(all, Undone)
 	}
 
-	isWell := !r.IsBad && result.Traffic.Failed*100 <= result.Traffic.Requests
+	isWell := !r.IsBad && result.Overall.Failed*100 <= result.Overall.Requests
 	if isWell && result.Pages > 0 {
 		all = append(all, FalsePage)
 	}

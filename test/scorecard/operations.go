@@ -14,7 +14,7 @@ func operations() []*Situation {
 		{Name: "add a host", Kinds: backends, script: addHost},
 		{
 			Name: "add basic auth", Kinds: backends,
-			NewBackend: `access: [{paths: [/admin], basic_auth: {alice: "$2y$05$lwyqtatRpuzvTXa2BAukr.JUmvc6Xi57y.f6AdXDCN0vMHfqGbnKO"}}]`,
+			NewBackend: `access: [{path: /admin, basic_auth: {alice: "$2y$05$lwyqtatRpuzvTXa2BAukr.JUmvc6Xi57y.f6AdXDCN0vMHfqGbnKO"}}]`,
 		},
 		{Name: "port and image together", Kinds: rollouts, script: changePortAndImage},
 		{
@@ -35,7 +35,7 @@ func operations() []*Situation {
 			New:        container(dosim.ContainerBehaviour{ReleaseTime: dosim.Duration(8 * time.Second)}),
 			OtherPools: "- {name: jobs, worker: true, min: 1, template: {container: {from: shop, command: [work]}}}\n",
 		},
-		{Name: "shift in steps", Kinds: []Kind{Shift}, Rollout: canaryKeys, Flags: []string{"--steps", "50"}},
+		{Name: "shift in steps", Kinds: []Kind{Shift}, Rollout: "canary: {deadline: 5m}", Flags: []string{"--steps", "50"}},
 	}
 }
 
@@ -76,7 +76,7 @@ func deployInSpike(s *site) int {
 
 func scaleInDuringDeploy(s *site) int {
 	s.doproxy("deploy", "shop", newImage, "--no-wait")
-	time.Sleep(35 * time.Second)
+	time.Sleep(20 * time.Second)
 	s.doproxy("scale", "shop=1", "--no-wait")
 	return s.doproxy("rollout", "status", "shop", "--follow")
 }

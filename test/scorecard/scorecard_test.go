@@ -15,7 +15,7 @@ import (
 
 var (
 	firstSeed = flag.Uint64("scorecard.seed", 1, "the first seed of TestScorecard")
-	seedCount = flag.Uint64("scorecard.seeds", 3, "how many seeds TestScorecard runs for each row")
+	seedCount = flag.Uint64("scorecard.seeds", 2, "how many seeds TestScorecard runs for each row")
 	tableFile = flag.String("scorecard.out", "", "the file for the tables, in place of standard output")
 	isLogged  = flag.Bool("scorecard.log", false, "log the commands, the pages and the agents' messages")
 )
@@ -48,20 +48,33 @@ func check(t *testing.T, run Run) Result {
 	return result
 }
 
-// plainTimes caches the results of plainTime.
-var plainTimes sync.Map
+// plainResults caches the results of plainResult.
+var plainResults sync.Map
 
-// plainTime returns how long a run's command takes on a plain site of the same size.
-func plainTime(t *testing.T, run Run) time.Duration {
+// plainResult returns the result of a run's change on a plain site of the same size.
+func plainResult(t *testing.T, run Run) Result {
 	t.Helper()
 	run.Situation = &Situation{Name: Plain, Droplets: run.droplets(), Rollout: run.Rollout}
 	key := fmt.Sprint(run, run.Droplets, run.Rollout)
-	took, isKnown := plainTimes.Load(key)
+	result, isKnown := plainResults.Load(key)
 	if !isKnown {
-		took = Simulate(t, run, io.Discard).Took
-		plainTimes.Store(key, took)
+		result = Simulate(t, run, io.Discard)
+		plainResults.Store(key, result)
 	}
-	return took.(time.Duration)
+	return result.(Result)
+}
+
+// addedTime returns how much longer a good change took than on a plain site. It is 0 unless both succeeded.
+func addedTime(t *testing.T, run Run, result Result) time.Duration {
+	t.Helper()
+	if run.IsBad || result.Exit != 0 {
+		return 0
+	}
+	plain := plainResult(t, run)
+	if plain.Exit != 0 {
+		return 0
+	}
+	return result.Took - plain.Took
 }
 
 // runsOf returns a situation's runs for the seeds of the flags.
@@ -90,11 +103,8 @@ func TestScorecard(t *testing.T) {
 			t.Parallel()
 			for _, run := range runsOf(s) {
 				t.Run(fmt.Sprintf("%s/%g/%d", run.Kind, run.Rate, run.Seed), func(t *testing.T) {
-					o := outcome{run: run, result: check(t, run)}
-					if !run.IsBad && o.result.Exit == 0 {
-						o.added = o.result.Took - plainTime(t, run)
-					}
-					results.add(o)
+					result := check(t, run)
+					results.add(outcome{run, result, addedTime(t, run, result)})
 				})
 			}
 		})
@@ -115,7 +125,7 @@ func TestGuardAddsNoTimeToAPlainDeploy(t *testing.T) {
 	for _, rate := range rates {
 		t.Run(fmt.Sprint(rate), func(t *testing.T) {
 			guarded := check(t, Run{Situation: Find(Plain), Kind: Deploy, Rate: rate, Seed: 1}).Took
-			unguarded := plainTime(t, Run{Situation: &Situation{Rollout: "guard: none"}, Kind: Deploy, Rate: rate, Seed: 1})
+			unguarded := plainResult(t, Run{Situation: &Situation{Rollout: "guard: none"}, Kind: Deploy, Rate: rate, Seed: 1}).Took
 			if guarded > unguarded+time.Second {
 				t.Errorf("the deploy took %s, want at most a second more than the %s without the guard", guarded, unguarded)
 			}

@@ -1,7 +1,6 @@
 package scorecard
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -19,8 +18,6 @@ import (
 const (
 	// WarmUp is how long clients use the site before the change.
 	WarmUp = 40 * time.Second
-	// usualWatch is how long they continue after the command.
-	usualWatch = 2 * time.Minute
 
 	pagerAddress = "10.9.9.9:80"
 	pagerFile    = `notifications: {webhooks: [{name: pager, url: "http://` + pagerAddress + `/", format: pagerduty, incidents: critical, ` +
@@ -34,8 +31,8 @@ type Result struct {
 	Took time.Duration
 	// HasOld and HasNew say which sides of the change are in service at the end.
 	HasOld, HasNew bool
-	// Traffic counts the requests from the start of the command to the end of the run.
-	Traffic Traffic
+	// Traffic counts the requests from the start of the command until a minute after it, or two if many fail. Overall adds earlier ones.
+	Traffic, Overall Traffic
 	// IsFailing means that in each of the last two minutes at least five requests failed, and at least a quarter of all.
 	IsFailing bool
 	// Pages counts the critical incidents that reached the pager.
@@ -65,6 +62,7 @@ func simulateOnce(t *testing.T, run Run, log io.Writer) (result Result) {
 	t.Helper()
 	var servers *Servers // it must be made in simulated time, and is before the first droplet of a pool starts
 	options := agenttest.Options{Nodes: 1, RealisticChecks: true, Log: log}
+	options.Cloud = dosim.Options{BootDelay: 8 * time.Second, AppDelay: 2 * time.Second, DeleteDelay: 2 * time.Second}
 	if run.Kind == StagedBackend {
 		options.Nodes = 2
 	}
@@ -99,20 +97,23 @@ func (s *site) measure() (result Result) {
 	result.Exit = s.change()
 	result.Took = time.Since(began)
 
-	time.Sleep(cmp.Or(s.run.Watch, usualWatch) - usualWatch)
-	result.IsFailing = true
-	for range usualWatch / time.Minute {
-		last := s.clients.Traffic()
-		time.Sleep(time.Minute)
-		minute := s.clients.Traffic().minus(last)
-		result.IsFailing = result.IsFailing && minute.Failed >= max(5, minute.Requests/4)
-	}
+	time.Sleep(s.run.Delay)
+	result.IsFailing = s.failsForAMinute() && s.failsForAMinute() //nolint:staticcheck // each call watches another minute
 
-	result.Traffic = s.clients.Traffic().minus(before)
+	result.Overall = s.clients.Traffic()
+	result.Traffic = result.Overall.minus(before)
 	result.HasOld, result.HasNew = s.sides()
 	result.Pages = int(pages.Load())
 	result.Probes, result.OpenProbes = s.servers.Probes()
 	return result
+}
+
+// failsForAMinute waits a minute, and reports whether at least five requests failed in it, and at least a quarter of all.
+func (s *site) failsForAMinute() bool {
+	before := s.clients.Traffic()
+	time.Sleep(time.Minute)
+	minute := s.clients.Traffic().minus(before)
+	return minute.Failed >= max(5, minute.Requests/4)
 }
 
 // prepare starts the old release and its clients.

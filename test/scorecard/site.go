@@ -19,8 +19,6 @@ import (
 const (
 	oldImage = "shop:v1"
 	newImage = "shop:v2"
-	// canaryKeys end an inconclusive canary after 10 minutes instead of 30. No rate has enough requests only in between.
-	canaryKeys = "canary: {deadline: 10m}"
 )
 
 // site is the simulated cluster of one run. The pool shop has the old release, and the pool next gets its traffic in a shift or route move.
@@ -75,8 +73,8 @@ func (r Run) PoolFile(registry string) string {
 // pool returns a web pool as an item of a pool file.
 func (r Run) pool(name, image, routes string) string {
 	rollout := r.Rollout
-	if r.Kind == Canary && !strings.Contains(rollout, "canary:") {
-		rollout = keys(rollout, canaryKeys)
+	if r.Kind == Canary {
+		rollout = keys(rollout, r.canary())
 	}
 	container := keys("image: '"+image+"'", r.Container)
 	if !strings.Contains(container, "port:") {
@@ -84,6 +82,15 @@ func (r Run) pool(name, image, routes string) string {
 	}
 	return fmt.Sprintf("- {name: %s, %s, backend: {%s}, rollout: {%s}, template: {container: {%s}}}\n", name,
 		cmp.Or(r.Pool, fmt.Sprint("min: ", r.droplets())), keys(routes, "health_path: "+r.healthPath(), r.Backend), rollout, container)
+}
+
+// canary returns the pool's canary. Its deadline is shorter than the default of 30 minutes, to save CPU time. Up to 1 request/s, a canary
+// does not get enough requests from visitors to pass in either time.
+func (r Run) canary() string {
+	if r.Rate <= 1 {
+		return "canary: {deadline: 3m}"
+	}
+	return "canary: {deadline: 10m}"
 }
 
 // poolsBefore returns the pools that run before the change.

@@ -89,8 +89,8 @@ type Situation struct {
 	MovedPath string
 	// Flags are added to the command.
 	Flags []string
-	// Watch is how long clients continue after the command. The default is two minutes.
-	Watch time.Duration
+	// Delay prolongs the run after the command, for what takes longer than a minute to show.
+	Delay time.Duration
 
 	// script replaces the usual command, and returns the exit code that counts.
 	script func(s *site) int
