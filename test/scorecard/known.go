@@ -1,4 +1,151 @@
 package scorecard
 
-// KnownMistakes are the rows that the judges get wrong.
-var KnownMistakes = []KnownMistake{}
+import "slices"
+
+var (
+	quiet = []float64{0, 0.1}
+	// belowCanary are the rates at which a canary cannot collect its requests.
+	belowCanary = []float64{0, 0.1, 1}
+
+	// existingErrors are the good changes to sites that had as many errors before.
+	existingErrors = []string{
+		"one path always gives 500", "old side fails too", "scanner whose every fourth request gets 500", "intentional 503 to a poller",
+		"open page with a broken widget",
+	}
+	// clientErrors are the bad releases that respond with 4xx.
+	clientErrors = []string{"all 404", "all 400 for the host name"}
+	// brokenAPIs are the bad changes after which the home page still responds.
+	brokenAPIs = []string{
+		"API hangs", "API hangs, clients leave after 5 s", "API gives 500, five requests in six", "API gives 500, home page is 404",
+		"timeout below the API's response time",
+	}
+	// brokenRedirects are the bad releases whose home page responds with a redirect.
+	brokenRedirects = []string{"home page redirects to a page that fails", "redirect loop over two pages"}
+	// partialErrors are the bad releases that fail at most half of their requests.
+	partialErrors = []string{"half of the requests give 500", "40% give 500", "every third request gives 500", "15% give 500"}
+)
+
+// KnownMistakes are the rows that the judges get wrong. The first entry that allows a mistake counts it.
+var KnownMistakes = slices.Concat(knownUndone, knownKept, knownPages)
+
+var knownUndone = []KnownMistake{
+	{
+		Mistake: Undone, Kinds: []Kind{Canary}, Rates: belowCanary,
+		Reason: "A canary needs about 1,000 requests. With fewer, it pauses at its deadline.",
+	},
+	{
+		Mistake: Undone, Situations: []string{"shift in steps"}, Rates: belowCanary,
+		Reason: "A step below 100% needs as many requests as a canary. With fewer, the shift is rolled back.",
+	},
+	{
+		Mistake: Undone, Kinds: []Kind{Canary},
+		Situations: []string{
+			"one thread, home page of 2 s, one droplet", "one thread, home page of 2 s, two droplets",
+			"one thread, home page of 3 s, one droplet", "one thread, home page of 3 s, two droplets",
+			"calls of 5 to 25 s, some cancelled", "long polls of 25 s", "long polls of 55 s", "release adds long polls",
+		},
+		Reason: "A few slow requests decide a canary's 95th percentile, so it fails or reaches no verdict.",
+	},
+	{
+		Mistake: Undone, Kinds: []Kind{Canary}, Situations: []string{"closed for 40 s, then slow for 60 s", "three times slower for a minute"},
+		Reason: "A canary's warm-up is fixed at 30 s.",
+	},
+	{
+		Mistake: Undone, Situations: existingErrors,
+		Reason: "The new side is blamed for errors that the site had before.",
+	},
+	{
+		Mistake: Undone, Situations: []string{"shared outage of 40 s"}, Kinds: []Kind{Shift, Backend},
+		Reason: "A shift to 100% and a backend change on one node have no old side that shows an outage to be shared.",
+	},
+	{
+		Mistake: Undone, Situations: []string{"unused home page begins to give 500"}, Rates: quiet,
+		Reason: "Probes of an unused home page fail, and too few clients outweigh them.",
+	},
+	{
+		Mistake: Undone, Situations: []string{"unused home page begins to give 500"}, Kinds: []Kind{RouteMove},
+		Reason: "Only probes judge a route move, so an unused page that fails blocks it.",
+	},
+	{
+		Mistake: Undone, Situations: []string{"exits for its first 15 s"},
+		Reason: "A release fails 10 s after its first exit, although no client is at risk.",
+	},
+	{
+		Mistake: Undone, Situations: []string{"long polls fall silent"}, Rates: quiet,
+		Reason: "Long polls that their clients renew count as hung requests.",
+	},
+	{
+		Mistake: Undone, Situations: []string{"worker moves to short polls"},
+		Reason: "A worker that stops holding a connection looks like one that cannot connect.",
+	},
+	{
+		Mistake: Undone,
+		Situations: []string{
+			"0.5% errors, bursts of 20, one droplet", "0.5% errors, outages of 2 s, one droplet", "0.5% errors, outages of 10 s, one droplet",
+		},
+		Reason: "Rarely, a long burst of errors on the only new droplet looks like a broken release.",
+	},
+}
+
+var knownKept = []KnownMistake{
+	{
+		Mistake: Kept, Kinds: []Kind{FirstRelease},
+		Situations: slices.Concat([]string{"all 500", "all hang"}, clientErrors, brokenAPIs, brokenRedirects, partialErrors),
+		Reason:     "Nothing judges the responses of a first release, even with --require-verified.",
+	},
+	{
+		Mistake: Kept, Situations: clientErrors,
+		Reason: "A 4xx response counts as a success.",
+	},
+	{
+		Mistake: Kept, Situations: partialErrors,
+		Reason: "The guard rolls back from 60% of errors, and a few probes cannot measure a smaller share.",
+	},
+	{
+		Mistake: Kept, Situations: brokenAPIs, Rates: quiet,
+		Reason: "Probes request only the home page, and too few clients request what is broken.",
+	},
+	{
+		Mistake: Kept, Situations: brokenAPIs, Kinds: []Kind{RouteMove, Backend},
+		Reason: "Clients' failures undo neither a route move nor a backend change on one node.",
+	},
+	{
+		Mistake: Kept, Situations: []string{"API gives 500, five requests in six"}, Kinds: onlyDeploy, Rates: []float64{1},
+		Reason: "One good interval ends the streak of failures that the guard needs.",
+	},
+	{
+		Mistake: Kept, Situations: []string{"all 500 over an old side that fails 20%"}, Kinds: []Kind{Shift}, Rates: quiet,
+		Reason: "A failed probe of the old side excuses a new side that fails every probe.",
+	},
+	{
+		Mistake: Kept, Situations: []string{"leaks connections"},
+		Reason: "The release fails only after the old droplets have stopped, and kept droplets are no way back.",
+	},
+}
+
+var knownPages = []KnownMistake{
+	{
+		Mistake: FalsePage, Situations: []string{"scanner whose every fourth request gets 500", "intentional 503 to a poller"},
+		Reason: "A 5xx response counts as a failure even if its client expects it.",
+	},
+	{
+		Mistake: FalsePage, Situations: []string{"long polls fall silent"}, Rates: quiet,
+		Reason: "Long polls that their clients renew count as hung requests.",
+	},
+	{
+		Mistake: FalsePage, Situations: []string{"exits for its first 15 s"}, Kinds: []Kind{FirstRelease},
+		Reason: "A new pool pages for exits at its start, before it has had clients.",
+	},
+	{
+		Mistake: MissedPage, Situations: append([]string{"redirect loop over two pages"}, clientErrors...),
+		Reason: "Redirects and 4xx responses never page.",
+	},
+	{
+		Mistake: MissedPage, Situations: []string{"pool hangs, clients request events"},
+		Reason: "Abandoned requests are taken for long polls because of a word in their path.",
+	},
+	{
+		Mistake: MissedPage, Situations: []string{"API hangs, clients leave after 5 s"}, Kinds: []Kind{RouteMove},
+		Reason: "Abandoned requests count only in a pool that has responded to them before.",
+	},
+}
