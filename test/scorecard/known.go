@@ -55,8 +55,8 @@ var knownUndone = []KnownMistake{
 		Reason: "The new side is blamed for errors that the site had before.",
 	},
 	{
-		Mistake: Undone, Situations: []string{"shared outage of 40 s"}, Kinds: []Kind{Shift, Backend},
-		Reason: "A shift to 100% and a backend change on one node have no old side that shows an outage to be shared.",
+		Mistake: Undone, Situations: []string{"shared outage of 40 s"}, Kinds: []Kind{Shift, Backend, RouteMove},
+		Reason: "Without an old side in service, a change cannot tell that an outage is shared.",
 	},
 	{
 		Mistake: Undone, Situations: []string{"unused home page begins to give 500"}, Rates: quiet,

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"runtime/debug"
+	"runtime"
 	"slices"
 	"sync"
 	"testing"
@@ -21,8 +21,11 @@ var (
 )
 
 func TestMain(m *testing.M) {
-	debug.SetGCPercent(400) // each run builds and discards a cluster
+	// Each run builds and discards a cluster. Untouched memory makes collections rare while the heap is small. A higher GOGC would also
+	// multiply what cobra retains of each command, which is about 400 MB for each seed.
+	ballast := make([]byte, 256<<20)
 	m.Run()
+	runtime.KeepAlive(ballast)
 }
 
 // check simulates a run, and fails the test if probes did harm or the outcome is a mistake that is not known.
