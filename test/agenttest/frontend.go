@@ -110,7 +110,7 @@ func (h *HAProxy) proxy(pool string, r *http.Request) (*http.Response, error) {
 			break
 		}
 		name = s.name
-		response, err = h.tryServer(s, r, timeout) //nolint:bodyclose // the client closes it
+		response, err = h.tryServer(s, r, timeout)
 		if !errors.Is(err, syscall.ECONNREFUSED) && !errors.Is(err, syscall.ECONNRESET) {
 			break
 		}

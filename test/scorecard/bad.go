@@ -15,7 +15,10 @@ func badReleases() []*Situation {
 		{Name: "all 400 for the host name", Kinds: releases, New: with(Rule{Status: 400})},
 		{Name: "all hang", Kinds: releases, New: with(Rule{Takes: forever})},
 		{Name: "API hangs", Kinds: releases, Mix: mostlyAPI, New: with(Rule{Path: "/api", Takes: forever})},
-		{Name: "API hangs, clients leave after 5 s", Kinds: replacements, Mix: impatient("/api/orders"), New: with(Rule{Path: "/api", Takes: forever})},
+		{
+			Name: "API hangs, clients leave after 5 s", Kinds: replacements, Mix: impatient("/api/orders"),
+			New: with(Rule{Path: "/api", Takes: forever}),
+		},
 		{Name: "API gives 500, five requests in six", Kinds: releases, Mix: mostlyAPI, New: with(Rule{Path: "/api", Status: 500})},
 		{
 			Name: "API gives 500, home page is 404", Kinds: rollouts, Mix: api, Flags: []string{"--require-verified"},

@@ -12,7 +12,7 @@ func longPolls(r Request) []Poller { return []Poller{{Clients: 4, Requests: []Re
 func healthyClients() []*Situation {
 	polls := longPolls(Request{Path: "/api/messages?after=1"})
 	pollsOf25s := Rule{Path: "/api/messages", Takes: 25 * time.Second}
-	scan := slices.Repeat([]Request{{Path: "/wp-login.php", Accepts: 404}}, 3)
+	scan := append(slices.Repeat([]Request{{Path: "/wp-login.php", Accepts: 404}}, 3), Request{Path: "/cgi-bin", Accepts: 500})
 
 	return []*Situation{
 		{
@@ -31,8 +31,9 @@ func healthyClients() []*Situation {
 		},
 		{Name: "event streams", Kinds: onlyDeploy, Pollers: longPolls(Request{Path: "/live", Holds: 30 * time.Second})},
 		{
-			Name: "slow uploads and downloads", Kinds: onlyDeploy, Both: both(Rule{Path: "/upload", Takes: 10 * time.Second, UpTo: 25 * time.Second}),
-			Mix: append(paths("/", "/upload"), Request{Path: "/download", Holds: 40 * time.Second}),
+			Name: "slow uploads and downloads", Kinds: onlyDeploy,
+			Both: both(Rule{Path: "/upload", Takes: 10 * time.Second, UpTo: 25 * time.Second}),
+			Mix:  append(paths("/", "/upload"), Request{Path: "/download", Holds: 40 * time.Second}),
 		},
 		{Name: "long polls of 25 s", Kinds: liveChanges, NewBackend: "timeout: 45s", Both: both(pollsOf25s), Pollers: polls},
 		{
@@ -52,7 +53,7 @@ func healthyClients() []*Situation {
 		{
 			Name: "scanner whose every fourth request gets 500", Kinds: liveChanges,
 			Both:    both(Rule{Path: "/wp-login.php", Status: 404}, Rule{Path: "/cgi-bin", Status: 500}),
-			Pollers: []Poller{{Clients: 1, Requests: slices.Repeat(append(scan, Request{Path: "/cgi-bin", Accepts: 500}), 5), Pause: 10 * time.Second}},
+			Pollers: []Poller{{Clients: 1, Requests: slices.Repeat(scan, 5), Pause: 10 * time.Second}},
 		},
 		{
 			Name: "intentional 503 to a poller", Kinds: liveChanges, Both: both(Rule{Path: "/api/export", Status: 503}),
