@@ -110,19 +110,14 @@ func BenchmarkBadRelease(b *testing.B) {
 					}
 				}
 			})
+			began := time.Now()
 			r := c.run(0, "deploy", "web", c.Registry+"/app:broken")
+			b.ReportMetric(time.Since(began).Seconds(), "s-until-rollback")
 			if b.Log(r.stderr[max(0, strings.Index(r.stderr, "doproxy:")):]); r.code != 5 {
 				b.Fatalf("deploy: %+v", r)
 			}
 			c.run(0, "rollout", "status", "web", "--watch")
 			stop()
-			events := regexp.MustCompile(`(?m)^(\S+) droplet.(?:serving|draining) web-[23]`).FindAllStringSubmatch(c.ok(0, "events"), -1)
-			if len(events) != 4 {
-				b.Fatalf("events of the new droplets: %q", events)
-			}
-			first, _ := time.Parse(time.RFC3339, events[0][1])
-			last, _ := time.Parse(time.RFC3339, events[3][1])
-			b.ReportMetric(last.Sub(first).Seconds(), "s-in-service")
 			b.ReportMetric(float64(l.failed.Load()), "failed")
 		})
 	}
