@@ -98,6 +98,10 @@ var knownKept = []KnownMistake{
 		Reason: "A 4xx response counts as a success.",
 	},
 	{
+		Mistake: Kept, Situations: brokenRedirects, Kinds: []Kind{Deploy, Canary, Shift}, Rates: []float64{0.1, 1, 10},
+		Reason: "The redirects that clients get count as successes, and outweigh the probes that follow them and fail.",
+	},
+	{
 		Mistake: Kept, Situations: partialErrors,
 		Reason: "The guard rolls back from 60% of errors, and a few probes cannot measure a smaller share.",
 	},
