@@ -137,10 +137,6 @@ var knownPages = []KnownMistake{
 		Reason: "Long polls that their clients renew count as hung requests.",
 	},
 	{
-		Mistake: FalsePage, Situations: []string{"exits for its first 15 s"}, Kinds: []Kind{FirstRelease},
-		Reason: "A new pool pages for exits at its start, before it has had clients.",
-	},
-	{
 		Mistake: MissedPage, Situations: append([]string{"redirect loop over two pages"}, clientErrors...),
 		Reason: "Redirects and 4xx responses never page.",
 	},
