@@ -63,6 +63,10 @@ var knownUndone = []KnownMistake{
 		Reason: "Probes of an unused home page fail, and too few clients outweigh them.",
 	},
 	{
+		Mistake: Undone, Situations: []string{"unused home page begins to give 500"}, Kinds: []Kind{Shift}, Rates: []float64{1},
+		Reason: "Failing probes can roll a shift back before its first clients count.",
+	},
+	{
 		Mistake: Undone, Situations: []string{"unused home page begins to give 500"}, Kinds: []Kind{RouteMove},
 		Reason: "Only probes judge a route move, so an unused page that fails blocks it.",
 	},
