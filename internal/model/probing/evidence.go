@@ -7,9 +7,9 @@ import (
 )
 
 const (
-	// A droplet that hangs fails only one probe in each timeout. SlowFailures are therefore enough for a verdict once failing probes have
-	// waited for SlowFailureTime together.
-	SlowFailures    = 2
+	// SlowFailures is how many failures are enough for a verdict if they are slow. A droplet that hangs fails only one probe in each timeout.
+	SlowFailures = 2
+	// SlowFailureTime is how long failing probes must have waited together to be slow.
 	SlowFailureTime = 20 * time.Second
 )
 

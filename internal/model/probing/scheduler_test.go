@@ -141,12 +141,12 @@ func TestHangingProbesDelayNoOtherDroplet(t *testing.T) {
 	for n := range 3 * MaxStartsPerSecond {
 		needs = append(needs, Need{Series: new(Series), New: droplets(n)})
 	}
-	perSecond := map[time.Duration]int{}
+	perSecond := map[int]int{}
 	for _, r := range simulate(time.Minute, always(time.Hour, errStatus), needs...) {
-		perSecond[r.Sent.Sub(start).Truncate(time.Second)]++
+		perSecond[int(r.Sent.Sub(start).Seconds())]++
 	}
-	for second := range time.Duration(3) {
-		if got := perSecond[second*time.Second]; got != MaxStartsPerSecond {
+	for second := range 3 {
+		if got := perSecond[second]; got != MaxStartsPerSecond {
 			t.Errorf("got %d probes in second %d, want %d", got, second, MaxStartsPerSecond)
 		}
 	}

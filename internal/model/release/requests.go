@@ -197,7 +197,8 @@ func (w *Watch) describeSuccesses() string {
 	if !w.mayServeClients() {
 		return ""
 	}
-	return fmt.Sprintf("; its good responses to clients (%d) are too few to outweigh the probes", w.clients.Subject.Since(time.Time{}).Requests)
+	served := w.clients.Subject.Since(time.Time{}).Requests
+	return fmt.Sprintf("; its good responses to clients (%d) are too few to outweigh the probes", served)
 }
 
 // servesClients reports whether enough of the clients' requests succeed to make probes irrelevant.

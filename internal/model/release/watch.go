@@ -159,7 +159,10 @@ func splitSample(st *inventory.State, r *inventory.Rollout, sample inventory.Poo
 }
 
 func (w *Watch) clientResponses() responses {
-	return responses{latest: w.clients.Subject, old: w.clients.Baseline, broken: broken, minOld: working.MinRequests, minSuspect: working.MinFailures}
+	return responses{
+		latest: w.clients.Subject, old: w.clients.Baseline,
+		broken: broken, minOld: working.MinRequests, minSuspect: working.MinFailures,
+	}
 }
 
 // isFailing reports whether the new droplets' last requests failed.
