@@ -87,6 +87,9 @@ func (m *machine) judge() Decision {
 // the old droplets do worse.
 func (m *machine) judgeTraffic() Decision {
 	decision := m.judgeRequests()
+	if decision.Verdict == Bad && decision.Reason == ProbesFail && m.hasCanary() { // no analysis is stored that would name the canary
+		decision.Message = "the canary failed: " + decision.Message
+	}
 	if decision.Verdict == Outage || !m.hasAnalysis() {
 		return decision
 	}
