@@ -4,8 +4,21 @@ package inventory
 type GuardResult struct {
 	// Verdict is VerdictPassed or VerdictInconclusive. It is VerdictFailed if a quarter or more of the clients' requests fail.
 	Verdict Verdict `json:"verdict"`
+	// Basis is the kind of evidence. It is empty if there was none, and in the records of older versions.
+	Basis Basis `json:"basis,omitempty"`
 	// Message has the evidence.
 	Message string `json:"message,omitempty"`
 	// IsOutage means that most requests fail, after a rollback or although they succeeded before the rollout.
 	IsOutage bool `json:"outage,omitempty"`
 }
+
+// Basis is the kind of evidence behind a verdict on a change.
+type Basis string
+
+// The kinds of evidence.
+const (
+	BasisChecks       Basis = "checks"     // the pool's declared checks
+	BasisClients      Basis = "clients"    // the responses that clients got
+	BasisProbes       Basis = "probes"     // probes of a page that doproxy chose
+	BasisClientErrors Basis = "probes-4xx" // such probes, all of which got a 4xx response
+)

@@ -1,6 +1,7 @@
 package probing
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -41,12 +42,18 @@ type Result struct {
 	Failure     error
 }
 
-// HasFailed reports whether the probe is known to have failed.
-func (r Result) HasFailed() bool { return r.IsKnown && r.Failure != nil }
+// HasFailed reports whether the probe is known to have failed. A 4xx response to a guessed probe may be the application's usual one.
+func (r Result) HasFailed() bool { return r.IsKnown && r.Failure != nil && !r.IsClientError() }
+
+// IsClientError reports whether a guessed probe got a 4xx response.
+func (r Result) IsClientError() bool {
+	_, isClientError := errors.AsType[verdict.ClientError](r.Failure)
+	return r.IsKnown && isClientError
+}
 
 // Series records the probes of one change. The zero value has none.
 type Series struct {
-	baseline   verdict.Counts
+	baseline   []Result
 	results    []Result // of the other sides, in the order in which they ended
 	bySide     [sides]tally
 	lastSent   map[string]time.Time // by droplet
@@ -62,7 +69,12 @@ type tally struct {
 }
 
 // Baseline returns how the old droplets responded before the change.
-func (s *Series) Baseline() verdict.Counts { return s.baseline }
+func (s *Series) Baseline() (sum verdict.Counts) {
+	for _, r := range s.baseline {
+		sum = sum.Add(r.counts())
+	}
+	return sum
+}
 
 // Results returns the probes that have ended, oldest first and without the baseline. The caller must not change them.
 func (s *Series) Results() []Result { return s.results }
@@ -102,7 +114,8 @@ func (s *Series) needsBaseline(now time.Time) bool {
 	case t.open > 0, t.sent >= MaxBaseline, now.Sub(t.firstSent) > maxBaselineTime:
 		return false
 	}
-	return 2*s.baseline.Failures >= max(1, s.baseline.Requests)
+	baseline := s.Baseline()
+	return 2*baseline.Failures >= max(1, baseline.Requests)
 }
 
 func (s *Series) start(side Side, d *inventory.Droplet, now time.Time) {
@@ -128,7 +141,7 @@ func (s *Series) end(r Result) {
 	s.bySide[r.Side].open--
 	s.lastResult[r.Droplet] = r
 	if r.Side == Baseline {
-		s.baseline = s.baseline.Add(r.counts())
+		s.baseline = append(s.baseline, r)
 		return
 	}
 
@@ -142,5 +155,8 @@ func (r Result) counts() verdict.Counts {
 	if !r.IsKnown {
 		return verdict.Counts{}
 	}
-	return verdict.CountProbe(r.Failure)
+	if r.HasFailed() {
+		return verdict.CountProbe(r.Failure)
+	}
+	return verdict.CountProbe(nil)
 }

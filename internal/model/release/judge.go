@@ -1,6 +1,10 @@
 package release
 
-import "github.com/doproxy/doproxy/inventory"
+import (
+	"time"
+
+	"github.com/doproxy/doproxy/inventory"
+)
 
 // Verdict is what the evidence says about new droplets, compared with the old ones over the same period.
 type Verdict int
@@ -41,6 +45,9 @@ type Decision struct {
 	// Message has the evidence for people, and Log the application's last lines if they are known.
 	Message string
 	Log     []string
+
+	// Until is when a Pending verdict ends at the latest, or zero. Message then says what it waits for, and continues "waiting for ...".
+	Until time.Time
 
 	// IsPrior means that an Outage began before the rollout.
 	IsPrior bool

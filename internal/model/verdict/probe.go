@@ -3,6 +3,7 @@ package verdict
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -20,6 +21,32 @@ var ErrStalled = errors.New("the response stalled")
 type ClientError int
 
 func (e ClientError) Error() string { return fmt.Sprintf("status %d", int(e)) }
+
+// FailedChecks is the failure of a probe that consists of a pool's declared checks. It has those that failed, in their order.
+type FailedChecks []FailedCheck
+
+// FailedCheck is one declared check that failed. Err names its URL, and is no ClientError.
+type FailedCheck struct {
+	Path string
+	Err  error
+}
+
+func (f FailedChecks) Error() string {
+	all := make([]string, len(f))
+	for i, check := range f {
+		all[i] = check.Err.Error()
+	}
+	return strings.Join(all, "; ")
+}
+
+// Unwrap returns the failure of each check.
+func (f FailedChecks) Unwrap() []error {
+	all := make([]error, len(f))
+	for i, check := range f {
+		all[i] = check.Err
+	}
+	return all
+}
 
 // CountProbe returns the counts of one probe.
 func CountProbe(failure error) Counts {

@@ -1,0 +1,159 @@
+package judge
+
+import (
+	"math"
+	"time"
+
+	"github.com/doproxy/doproxy/internal/model/verdict"
+)
+
+const (
+	// minFailures and minIntervals keep one burst from being a verdict.
+	minFailures  = 5
+	minIntervals = 4
+	// minRequests is how many requests say anything about a side, and manyRequests how many make guessed probes irrelevant.
+	minRequests  = 3
+	manyRequests = 10
+	// recentSpan is judged besides all requests, so that a long good start does not hide a side that has broken since.
+	recentSpan = 30 * time.Second
+
+	// A side fails many of its requests from failingRatio, is down from downRatio, and is broken from brokenRatio.
+	failingRatio = 0.25
+	downRatio    = 0.5
+	brokenRatio  = 0.9
+	// worseMargin is the least difference between the sides that is worth reporting.
+	worseMargin = 0.05
+
+	// These are numbers of standard deviations. The comparison of the sides is strict, because it is repeated after every sample.
+	clearOfLimit = 2
+	clearOfOld   = 3
+	slightly     = 1
+)
+
+// responses are one kind of request on both sides, and before the change.
+type responses struct {
+	latest, old verdict.Window
+	before      verdict.Counts
+	// hasOld means that the old side gets such requests. Otherwise the time before stands for it.
+	hasOld bool
+}
+
+// comparison is the two sides over one period.
+type comparison struct {
+	latest, old verdict.Counts
+	// intervals is how many of the new side's intervals reach the limit.
+	intervals int
+}
+
+// since compares the requests from a time on. The old side counts only from the new one's first failure, because an outage of both may
+// have begun after its earlier successes.
+func (r responses) since(start time.Time, limit float64) comparison {
+	c := comparison{latest: r.latest.Since(start), old: r.before}
+	firstFailure := start
+	for _, i := range r.latest {
+		if i.Time.Before(start) || i.Failures == 0 || i.Ratio() < limit {
+			continue
+		}
+		if c.intervals == 0 {
+			firstFailure = i.Time
+		}
+		c.intervals++
+	}
+
+	if r.hasOld {
+		c.old = r.old.Since(firstFailure)
+	}
+	return c
+}
+
+// findWorse returns a period in which the new side fails more than a limit by some standard deviations, and is to blame for that.
+func (r responses) findWorse(now time.Time, limit, margin float64) (comparison, bool) {
+	if r.hasOld && lately(r.old, minRequests).Ratio() >= downRatio {
+		return comparison{}, false
+	}
+	for _, start := range []time.Time{{}, now.Add(-recentSpan)} {
+		c := r.since(start, limit)
+		if c.hasLasted() && aboveLimit(c.latest, limit) > margin && r.blames(c) {
+			return c, true
+		}
+	}
+	return comparison{}, false
+}
+
+func (c comparison) hasLasted() bool {
+	return c.latest.Failures >= minFailures && c.intervals >= minIntervals
+}
+
+// blames reports whether the new side fails clearly more than the old one, and has not merely taken over its failures.
+func (r responses) blames(c comparison) bool {
+	return above(c.latest, c.old) >= clearOfOld && !r.haveFailuresMoved(c)
+}
+
+// haveFailuresMoved reports whether the pool as a whole fails as it did before, as when round robin sends a broken path to one side.
+func (r responses) haveFailuresMoved(c comparison) bool {
+	if !r.hasOld {
+		return false
+	}
+	before := r.before.Ratio()
+	whole := c.latest.Add(c.old).Ratio()
+	hasRecovered := whole < before*2/3
+	return !hasRecovered && math.Abs(whole-before) < math.Abs(c.old.Ratio()-before)
+}
+
+// mayBeWorse reports whether the new side has more failures than the old one, and too few requests to show that it keeps the limit.
+func (r responses) mayBeWorse(now time.Time, limit float64) bool {
+	for _, start := range []time.Time{{}, now.Add(-recentSpan)} {
+		c := r.since(start, limit)
+		isOldFlawless := c.old.Failures == 0
+		hasMore := c.latest.Failures > 0 && (isOldFlawless || above(c.latest, c.old) >= slightly)
+		hasMoved := c.hasLasted() && r.haveFailuresMoved(c)
+		if hasMore && !hasMoved && aboveLimit(c.latest, limit) > -clearOfLimit {
+			return true
+		}
+	}
+	return false
+}
+
+// findOutage returns the latest requests of both sides, if both have begun to fail most of them.
+func (r responses) findOutage(now time.Time) (comparison, bool) {
+	latest := down.Judge(r.latest, now)
+	if latest.Verdict != verdict.Bad {
+		return comparison{}, false
+	}
+	c := r.since(latest.Start, downRatio)
+	isOldDown := r.hasOld && c.old.Requests >= minRequests && c.old.Ratio() >= downRatio
+	return c, isOldDown && !isSimilar(r.before.Ratio(), c.old.Ratio())
+}
+
+// down finds a side whose latest requests mostly fail.
+var down = verdict.Threshold{Ratio: downRatio, MinFailures: minFailures, MinIntervals: 2, MinRequests: minFailures, Span: 7 * time.Second}
+
+// lately returns the last intervals that have some requests together, or all if there are fewer.
+func lately(w verdict.Window, requests int64) (sum verdict.Counts) {
+	for i := len(w) - 1; i >= 0 && sum.Requests < requests; i-- {
+		sum = sum.Add(w[i].Counts)
+	}
+	return sum
+}
+
+func total(w verdict.Window) verdict.Counts { return w.Since(time.Time{}) }
+
+// isSimilar reports whether a share of failures has at most doubled, and has risen by at most failingRatio.
+func isSimilar(before, now float64) bool { return now <= min(2*before, before+failingRatio) }
+
+// aboveLimit returns by how many standard deviations the share of failures exceeds a limit. It is negative below the limit.
+func aboveLimit(c verdict.Counts, limit float64) float64 {
+	const minVariance = 1e-4 // of a limit of 0% or 100%
+	variance := max(minVariance, limit*(1-limit))
+	return (c.Ratio() - limit) * math.Sqrt(float64(c.Requests)/variance)
+}
+
+// above returns by how many standard deviations one share of failures exceeds another. It is 0 if either has no requests.
+func above(a, b verdict.Counts) float64 {
+	both := a.Add(b).Ratio()
+	if a.Requests == 0 || b.Requests == 0 || both == 0 || both == 1 {
+		return 0
+	}
+	variance := both * (1 - both) * (1/float64(a.Requests) + 1/float64(b.Requests))
+	return (a.Ratio() - b.Ratio()) / math.Sqrt(variance)
+}

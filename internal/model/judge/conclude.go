@@ -1,0 +1,136 @@
+package judge
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/doproxy/doproxy/internal/model/verdict"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// conclude has the last two rules, for a change that is neither rejected nor held.
+func (t trial) conclude() Result {
+	result := t.weighFailures()
+	if result.Failing == NotFailing {
+		result = t.weighSuccesses()
+	}
+	if t.Probes.Excused != nil {
+		result.Message += fmt.Sprintf("; a check that already failed before the change still does (%s)", t.Probes.Excused)
+	}
+	return result
+}
+
+// weighFailures returns an Unverified result that says how badly the new side fails.
+func (t trial) weighFailures() Result {
+	byClients := func(failing Failing, c verdict.Counts) Result {
+		return Result{Basis: inventory.BasisClients, Failing: failing, Message: c.String() + t.describePaths()}
+	}
+
+	if latest := down.Judge(t.New.Clients, t.now); latest.Verdict == verdict.Bad && t.recentClients().Ratio() >= downRatio {
+		if t.IsRepair || !isSimilar(t.Before.Clients.Ratio(), latest.Counts.Ratio()) {
+			return byClients(Down, t.recentClients())
+		}
+		return byClients(AsBefore, t.recentClients())
+	}
+	if c, isWorse := t.clients().findWorse(t.now, worseMargin, 0); isWorse && c.latest.Ratio() >= c.old.Ratio()+worseMargin {
+		return Result{Basis: inventory.BasisClients, Failing: Worse, Message: t.describeClients(c)}
+	}
+	if recent := t.recentClients(); recent.Failures > 1 && recent.Ratio() >= min(failingRatio, t.MaxErrorRate) {
+		return byClients(AsBefore, recent)
+	}
+
+	probes := t.Probes.Threshold(down).Judge(t.Probes.New, t.now)
+	if probes.Verdict != verdict.Bad {
+		return Result{}
+	}
+	byProbes := Result{Basis: t.probeBasis(), Message: fmt.Sprintf("%s, in probes of %s", probes.Counts, t.Probes.Failure)}
+	// The guessed page may always have failed. It counts if it has not, or if it confirms the outage that a rollback was to end.
+	wasToEndOutage := t.IsRepair && t.Before.Clients.Ratio() >= downRatio
+	clients := total(t.New.Clients)
+	servesClients := clients.Requests > 0 && clients.Failures == 0 && !t.isStalling()
+	switch {
+	case (t.Probes.PassedBefore() || wasToEndOutage) && !servesClients && !t.doClientsOutweighProbes():
+		byProbes.Failing = Down
+	case t.HasChecks:
+		byProbes.Failing = AsBefore
+	}
+	return byProbes
+}
+
+// recentClients returns the requests of the new side in recentSpan, or its last few if that has fewer.
+func (t trial) recentClients() verdict.Counts {
+	if recent := t.New.Clients.Since(t.now.Add(-recentSpan)); recent.Requests >= manyRequests {
+		return recent
+	}
+	return lately(t.New.Clients, manyRequests)
+}
+
+// weighSuccesses returns the result for a new side that does not fail many requests.
+func (t trial) weighSuccesses() Result {
+	clients := total(t.New.Clients)
+	probes := total(t.Probes.New)
+	doProbesPass := lately(t.Probes.New, 1).Failures == 0 && probes.Requests > 0 && lately(t.Probes.New, manyRequests).Ratio() < failingRatio
+	doClientsPass := clients.Requests >= minRequests && t.recentClients().Ratio() < failingRatio
+	ofClients := clients.String() + t.describePaths()
+
+	switch {
+	case t.isStalling(), t.HasChecks && probes.Failures > 0 && !doProbesPass:
+		return Result{Basis: t.probeBasis(), Message: fmt.Sprintf("probes failed (%s)", t.Probes.Failure)}
+	case t.hasMoreOpen() && t.New.Open+t.New.Abandoned > 1:
+		return Result{Basis: inventory.BasisClients, Message: "many of its requests have had no response yet"}
+	case t.HasChecks && doProbesPass && t.Probes.Excused == nil:
+		return Result{Verdict: Verified, Basis: inventory.BasisChecks, Message: "the declared checks passed" + describeBeside(clients)}
+	case doClientsPass:
+		return Result{Verdict: Verified, Basis: inventory.BasisClients, Message: ofClients}
+	case doProbesPass && clients.Failures > 1:
+		return Result{Basis: inventory.BasisClients, Message: "probes succeeded, but " + ofClients}
+	case doProbesPass && t.Probes.ClientError != nil:
+		message := fmt.Sprintf("%d probes got only a client error (%s), which shows little: set rollout.checks to a path that must work",
+			probes.Requests, t.Probes.ClientError)
+		return Result{Verdict: Verified, Basis: inventory.BasisClientErrors, Message: message}
+	case doProbesPass:
+		return Result{Verdict: Verified, Basis: inventory.BasisProbes, Message: probes.String() + " (probes)"}
+	case t.Probes.Failure != nil:
+		return Result{Basis: t.probeBasis(), Message: fmt.Sprintf("it got too few requests, and probes failed (%s)", t.Probes.Failure)}
+	}
+	return Result{Message: "it got too few requests, and could not be probed"}
+}
+
+func (t trial) probeBasis() inventory.Basis {
+	if t.HasChecks {
+		return inventory.BasisChecks
+	}
+	return inventory.BasisProbes
+}
+
+func describeBeside(clients verdict.Counts) string {
+	if clients.Requests == 0 {
+		return ""
+	}
+	return fmt.Sprintf(", and %d of %d clients' requests failed", clients.Failures, clients.Requests)
+}
+
+func (t trial) describeClients(c comparison) string {
+	return t.describe(c, t.Role != Instead) + t.describePaths()
+}
+
+func (t trial) describeProbes(c comparison) string {
+	if total(t.Probes.Old).Requests == 0 || (t.HasChecks && !t.Probes.PassedBefore()) {
+		return fmt.Sprintf("%s, in probes of %s", c.latest, t.Probes.Failure)
+	}
+	return fmt.Sprintf("%s, in probes of %s", t.describe(c, true), t.Probes.Failure)
+}
+
+func (t trial) describe(c comparison, hasOld bool) string {
+	if !hasOld {
+		return fmt.Sprintf("%s %s, and %d of %d before the change", c.latest, t.Names.New, c.old.Failures, c.old.Requests)
+	}
+	return fmt.Sprintf("%s %s, and %d of %d %s", c.latest, t.Names.New, c.old.Failures, c.old.Requests, t.Names.Old)
+}
+
+func (t trial) describePaths() string {
+	if len(t.New.FailingPaths) == 0 || total(t.New.Clients).Failures == 0 {
+		return ""
+	}
+	return ", mostly at " + strings.Join(t.New.FailingPaths, ", ")
+}

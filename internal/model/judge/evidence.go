@@ -1,0 +1,80 @@
+package judge
+
+import (
+	"time"
+
+	"github.com/doproxy/doproxy/internal/model/probing"
+	"github.com/doproxy/doproxy/internal/model/verdict"
+)
+
+// Evidence is what is known about a change. Clients' requests and probes stay apart, because a home page that works says nothing about
+// the paths that clients use.
+type Evidence struct {
+	// Began is when the new side began to serve, or to be probed if it gets no clients.
+	Began    time.Time
+	New, Old Side
+	Before   Before
+	Probes   probing.Evidence
+	// IsProbing means that the new side's first probe has no result yet, and will have one.
+	IsProbing bool
+	// AnalysisFailure is why canary analysis has failed the new side, or "".
+	AnalysisFailure string
+}
+
+// Side is what the clients of one side have got since the change began. It is empty for a side without clients.
+type Side struct {
+	Clients verdict.Window
+	// Open requests await their response. Abandoned ones never got it, because their clients left.
+	Open, Abandoned int64
+	// FailingPaths are the paths with the most failures, if any are known.
+	FailingPaths []string
+}
+
+// Before is what clients got before the change.
+type Before struct {
+	Clients verdict.Counts
+	Open    int64
+}
+
+// Rules are the limits of one change.
+type Rules struct {
+	// MaxErrorRate is the share of requests that the new side may fail.
+	MaxErrorRate float64
+	// HasChecks means that the probes are the pool's declared checks, which clients' successes do not outweigh.
+	HasChecks bool
+	Role      Role
+	// IsRepair means that the change is meant to end failures, as a rollback is. It is then Down even if it fails as before.
+	IsRepair bool
+	Names    Names
+
+	// The durations count from Evidence.Began.
+
+	// MinTime is how long every result but a failure waits.
+	MinTime time.Duration
+	// ReadyTime is how long failing probes only postpone the result, because the application may still be starting.
+	ReadyTime time.Duration
+	// FirstClientTime is how long the result waits for a client of the new side while the old side has some.
+	FirstClientTime time.Duration
+	// HangTime is how long requests that hang take to become failures, and so how long open requests postpone the result.
+	HangTime time.Duration
+	// Patience is how long a sample that is too small postpones the result.
+	Patience time.Duration
+}
+
+// Names say in a message where requests went, such as "on the new droplets" and "on the old ones".
+type Names struct{ New, Old string }
+
+// Role is how the two sides of a change share its clients, and so what a failure is compared with.
+type Role int
+
+// The roles.
+const (
+	// Beside means that both sides get clients.
+	Beside Role = iota
+	// Instead means that only the new side gets clients, so they are compared with the time before. The old side may still get probes.
+	Instead
+	// Ahead means that only the old side gets clients, so probes decide.
+	Ahead
+	// Reported means that the change is never held or undone, as for a rollback.
+	Reported
+)

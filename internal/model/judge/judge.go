@@ -1,0 +1,193 @@
+package judge
+
+import (
+	"errors"
+	"time"
+
+	"github.com/doproxy/doproxy/internal/model/probing"
+	"github.com/doproxy/doproxy/internal/model/verdict"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// Change returns the result for a change at a time. The package's documentation has the rules.
+func Change(e Evidence, rules Rules, now time.Time) Result {
+	t := trial{Evidence: e, Rules: rules, now: now}
+	result := t.decide()
+	result.IsOldBroken = t.isOldBroken()
+	return result
+}
+
+// trial is one call of Change.
+type trial struct {
+	Evidence
+	Rules
+
+	now time.Time
+}
+
+func (t trial) decide() Result {
+	if t.Role == Reported || t.wasDown() {
+		if result, isEarly := t.awaitFirstEvidence(); isEarly {
+			return result
+		}
+		return t.conclude()
+	}
+
+	for _, rule := range []func() (Result, bool){t.findOutage, t.findBad, t.awaitFirstEvidence, t.awaitSample} {
+		if result, matches := rule(); matches {
+			return result
+		}
+	}
+	return t.conclude()
+}
+
+func (t trial) clients() responses {
+	return responses{latest: t.New.Clients, old: t.Old.Clients, before: t.Before.Clients, hasOld: t.Role != Instead}
+}
+
+func (t trial) probes() responses {
+	return responses{latest: t.Probes.New, old: t.Probes.Old, before: t.Probes.Before, hasOld: true}
+}
+
+func (t trial) hasPassed(d time.Duration) bool { return t.now.Sub(t.Began) >= d }
+
+// wasDown reports whether most clients failed before the change, and the old side has not recovered. The change may be the fix.
+func (t trial) wasDown() bool {
+	before := t.Before.Clients
+	if before.Failures < minRequests || before.Ratio() < downRatio {
+		return false
+	}
+	old := lately(t.Old.Clients, manyRequests)
+	return old.Requests < minRequests || old.Ratio() >= failingRatio
+}
+
+// findOutage is the first rule.
+func (t trial) findOutage() (Result, bool) {
+	if c, isShared := t.clients().findOutage(t.now); isShared {
+		return Result{Verdict: Outage, Basis: inventory.BasisClients, Message: t.describeClients(c)}, true
+	}
+	if !t.Probes.PassedBefore() || t.doClientsOutweighProbes() {
+		return Result{}, false
+	}
+	if c, isShared := t.probes().findOutage(t.now); isShared {
+		return Result{Verdict: Outage, Basis: t.probeBasis(), Message: t.describeProbes(c)}, true
+	}
+	return Result{}, false
+}
+
+// findBad is the second rule. Once the patience is over, a share above the limit is enough, however small the sample is.
+func (t trial) findBad() (Result, bool) {
+	margin := float64(clearOfLimit)
+	if t.hasPassed(t.Patience) {
+		margin = 0
+	}
+	if c, isWorse := t.clients().findWorse(t.now, t.MaxErrorRate, margin); isWorse && !t.mayOldFailToo() {
+		return Result{Verdict: Bad, Basis: inventory.BasisClients, Message: t.describeClients(c)}, true
+	}
+	if t.isOldWorseForClients() {
+		return Result{}, false
+	}
+
+	if c, isFailing := t.findFailingProbes(margin); isFailing && t.mayProbesReject() {
+		return Result{Verdict: Bad, Basis: t.probeBasis(), Message: t.describeProbes(c)}, true
+	}
+	if t.AnalysisFailure != "" && !t.isOldBroken() {
+		return Result{Verdict: Bad, Basis: inventory.BasisClients, Message: t.AnalysisFailure}, true
+	}
+	return Result{}, false
+}
+
+// mayOldFailToo reports whether an old side without clients has begun to fail its probes, or has yet to pass one that the new side fails.
+func (t trial) mayOldFailToo() bool {
+	if t.Role != Instead || !t.Probes.PassedBefore() || lately(t.Probes.New, 1).Failures == 0 {
+		return false
+	}
+	old := lately(t.Probes.Old, minRequests)
+	if old.Requests == 0 {
+		return !t.hasPassed(t.Patience)
+	}
+	return old.Ratio() >= downRatio
+}
+
+// findFailingProbes returns the probes that the new side keeps failing. A guessed one must succeed on the old side.
+func (t trial) findFailingProbes(margin float64) (comparison, bool) {
+	probes := t.probes()
+	if t.HasChecks && !t.Probes.PassedBefore() { // nothing can be compared, so the declaration stands for an old side that passes
+		probes.hasOld = false
+		probes.before = verdict.Counts{Requests: manyRequests * manyRequests}
+	}
+	if c, isWorse := probes.findWorse(t.now, t.MaxErrorRate, margin); isWorse {
+		return c, true
+	}
+
+	// A side that hangs fails only one probe in each timeout.
+	last := lately(t.Probes.New, probing.SlowFailures)
+	keepsHanging := t.Probes.IsSlow() && last.Failures >= probing.SlowFailures
+	isConfirmed := t.Probes.IsSlow() && t.New.Open >= minFailures && t.hasMoreOpen()
+	c := probes.since(time.Time{}, t.MaxErrorRate)
+	doesOldPass := c.old.Requests > 0 && c.old.Ratio() < failingRatio
+	return c, (keepsHanging || isConfirmed) && doesOldPass
+}
+
+// mayProbesReject reports whether failing probes decide. The page that doproxy guesses may be unused, so clients get their turn first.
+func (t trial) mayProbesReject() bool {
+	switch {
+	case !t.hasPassed(t.ReadyTime), t.doClientsOutweighProbes():
+		return false
+	case t.HasChecks, t.Role == Ahead, t.isStalling(), t.hasPassed(t.Patience):
+		return true
+	}
+
+	latest := total(t.New.Clients)
+	failed := latest.Failures + t.New.Open
+	doClientsAgree := failed >= minRequests && latest.Requests-latest.Failures <= failed
+	hasClients := latest.Requests+total(t.Old.Clients).Requests+t.Before.Clients.Requests > 0
+	return doClientsAgree || !hasClients
+}
+
+// doClientsOutweighProbes reports whether enough clients get good responses to make a guessed probe irrelevant.
+func (t trial) doClientsOutweighProbes() bool {
+	if t.HasChecks || t.isStalling() {
+		return false
+	}
+	needed := int64(manyRequests)
+	if t.hasPassed(t.Patience) {
+		needed = minRequests
+	}
+	latest := lately(t.New.Clients, needed)
+	return latest.Requests >= needed && latest.Ratio() < failingRatio
+}
+
+// isStalling reports whether the last probe's response stalled, which the clients' counts show as a success.
+func (t trial) isStalling() bool {
+	return errors.Is(t.Probes.Failure, verdict.ErrStalled) && lately(t.Probes.New, 1).Failures > 0
+}
+
+// isOldWorseForClients reports whether a return to the old side would fail more clients.
+func (t trial) isOldWorseForClients() bool {
+	old := t.Before.Clients
+	if t.Role != Instead {
+		old = t.Old.Clients.Since(t.now.Add(-recentSpan))
+	}
+	latest := t.New.Clients.Since(t.now.Add(-recentSpan))
+	return old.Ratio() >= latest.Ratio()+worseMargin && above(old, latest) >= clearOfOld
+}
+
+// isOldBroken reports whether the old side fails nearly every request. Probes decide only if it has no clients that could show it.
+func (t trial) isOldBroken() bool {
+	broken := down
+	broken.Ratio = brokenRatio
+	clients := broken.Judge(t.Old.Clients, t.now)
+	probes := total(t.Probes.Old)
+	if probes.Requests == 0 {
+		probes = t.Probes.Before
+	}
+
+	doProbesFail := probes.Failures >= probing.MaxBaseline && probes.Ratio() >= brokenRatio
+	doProbesPass := probes.Requests > 0 && probes.Failures == 0
+	if clients.Verdict == verdict.Bad {
+		isShownByClients := total(t.New.Clients).Requests > total(t.New.Clients).Failures
+		return !doProbesPass || isShownByClients
+	}
+	return doProbesFail && clients.Counts.Requests == clients.Counts.Failures
+}

@@ -1,0 +1,123 @@
+package judge
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/doproxy/doproxy/internal/model/verdict"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// awaitFirstEvidence is the part of the third rule that applies to every change.
+func (t trial) awaitFirstEvidence() (Result, bool) {
+	if t.IsProbing {
+		return Result{Verdict: Pending, Basis: t.probeBasis(), Message: "the response to the first probe"}, true
+	}
+	return t.waitUntil(t.MinTime, "", "the first requests")
+}
+
+// awaitSample is the rest of the third rule.
+func (t trial) awaitSample() (Result, bool) {
+	if t.isOldBroken() { // any wait would cost requests
+		return Result{}, false
+	}
+	for _, wait := range []func() (Result, bool){t.awaitRequests, t.awaitProbes, t.awaitResponses, t.awaitFirstClient} {
+		if result, matches := wait(); matches {
+			return result, true
+		}
+	}
+	return Result{}, false
+}
+
+// waitUntil returns a wait that ends some time after the change began, and false once it has.
+func (t trial) waitUntil(end time.Duration, basis inventory.Basis, what string) (Result, bool) {
+	return Result{Verdict: Pending, Basis: basis, Message: what, Until: t.Began.Add(end)}, !t.hasPassed(end)
+}
+
+func (t trial) awaitRequests() (Result, bool) {
+	clients := t.clients()
+	hasComparison := clients.hasOld || clients.before.Requests > 0
+	if !hasComparison || !clients.mayBeWorse(t.now, t.MaxErrorRate) {
+		return Result{}, false
+	}
+	counts := t.describeClients(clients.since(time.Time{}, t.MaxErrorRate))
+	return t.waitUntil(t.Patience, inventory.BasisClients, "more requests, because "+counts)
+}
+
+func (t trial) awaitProbes() (Result, bool) {
+	if !t.areProbesInDoubt() {
+		return Result{}, false
+	}
+	end := max(t.Patience, t.ReadyTime)
+	if !t.HasChecks && !t.Probes.PassedBefore() && t.Probes.Before.Requests+total(t.Probes.Old).Requests == 0 && t.Role == Instead {
+		end = t.ReadyTime // nothing could blame the change
+	}
+	counts := t.describeProbes(t.probes().since(time.Time{}, t.MaxErrorRate))
+	return t.waitUntil(end, t.probeBasis(), "more requests, because "+counts)
+}
+
+// areProbesInDoubt reports whether further probes or clients could show that failed probes are the change's fault.
+func (t trial) areProbesInDoubt() bool {
+	if t.doClientsOutweighProbes() {
+		return false
+	}
+	isLastFailure := lately(t.Probes.New, 1).Failures > 0
+	if isLastFailure && (t.HasChecks || t.Probes.PassedBefore()) {
+		return true
+	}
+	failedBefore := t.Probes.Before.Requests > 0 && !t.Probes.PassedBefore()
+	if failedBefore && lately(t.Probes.Old, 1).Requests == lately(t.Probes.Old, 1).Failures {
+		return false
+	}
+	return t.probes().mayBeWorse(t.now, t.MaxErrorRate)
+}
+
+// awaitResponses waits for open requests. One that hangs fails only at its timeout, and until then looks like a long poll.
+func (t trial) awaitResponses() (Result, bool) {
+	if !t.hasMoreOpen() {
+		return Result{}, false
+	}
+	end := t.Patience
+	if t.New.Open >= minFailures {
+		end = t.HangTime
+	}
+	what := fmt.Sprintf("responses, because %d requests %s have had none", t.New.Open+t.New.Abandoned, t.Names.New)
+	return t.waitUntil(end, inventory.BasisClients, what)
+}
+
+// hasMoreOpen reports whether the new side would exceed the limit if its unanswered requests failed, and has more of them than the old
+// side and than the whole pool had before.
+func (t trial) hasMoreOpen() bool {
+	latest := t.New.Open + t.New.Abandoned
+	old := t.Old.Open + t.Old.Abandoned
+	if latest <= old || latest+old <= t.Before.Open {
+		return false
+	}
+	worst := total(t.New.Clients).Add(verdict.Counts{Requests: latest, Failures: latest})
+	return worst.Ratio() > t.MaxErrorRate
+}
+
+// awaitFirstClient waits while slow start has kept all clients away from the new side.
+func (t trial) awaitFirstClient() (Result, bool) {
+	hasHadClient := total(t.New.Clients).Requests+t.New.Open+t.New.Abandoned > 0
+	if t.Role != Beside || hasHadClient || total(t.Old.Clients).Requests <= 1 {
+		return Result{}, false
+	}
+	return t.waitUntil(t.FirstClientTime, inventory.BasisClients, "the first client "+t.Names.New)
+}
+
+// NeedsProbes reports whether further probes of the new side could change the result.
+func NeedsProbes(e Evidence, rules Rules, now time.Time) bool {
+	const minProbeTime = 6 * time.Second
+
+	t := trial{Evidence: e, Rules: rules, now: now}
+	switch {
+	case len(t.Probes.New) == 0: // even with many clients, because only probes notice a response that stalls
+		return true
+	case t.doClientsOutweighProbes():
+		return false
+	case !t.hasPassed(minProbeTime), lately(t.New.Clients, 1).Ratio() >= downRatio:
+		return true
+	}
+	return t.areProbesInDoubt()
+}
