@@ -135,7 +135,7 @@ func (a *agent) lead(ctx context.Context, term election.Term) error {
 		Keys: a.keys, UID: state.Meta.UID, Batches: cloud, KeptTags: cloud, Sizes: cloud, SSHKeys: cloud,
 		Cloud:    releasetag.Cloud{Droplets: creator, UID: state.Meta.UID},
 		Floor:    func() map[string]int64 { return a.mirror.State().Floor },
-		Settings: a.cfg.Fleet, Probe: a.prober().Probe, ProbeChange: a.changeProber().Probe, ReadLog: release.LogReader(a.o.Units),
+		Settings: a.cfg.Fleet, Probe: a.prober().Probe, ProbeChange: a.prober().Probe, ReadLog: release.LogReader(a.o.Units),
 		Probes: new(probes.Scheduler),
 	}
 	if a.cfg.NoCloud {

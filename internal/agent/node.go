@@ -103,13 +103,7 @@ func (a *agent) newNode() (*nodeParts, error) {
 // prober returns the sender of probes for rollouts and shifts. It reaches applications over the same network as their status units.
 func (a *agent) prober() node.Prober {
 	base := haproxy.Config{Region: a.cfg.Advertise.Region, Binds: a.cfg.HAProxy.Binds, Timeouts: a.cfg.HAProxy.Timeouts}
-	return node.Prober{Node: a.cfg.Node, Base: base, Dial: a.o.Units.Dial}
-}
-
-func (a *agent) changeProber() node.Prober {
-	p := a.prober()
-	p.ReportsClientErrors = true
-	return p
+	return node.Prober{Node: a.cfg.Node, Base: base, Dial: a.o.Units.Dial, ReportsClientErrors: true}
 }
 
 // identity returns what the configuration says about the node itself.

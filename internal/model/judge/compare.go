@@ -11,16 +11,20 @@ const (
 	// minFailures and minIntervals keep one burst from being a verdict.
 	minFailures  = 5
 	minIntervals = 4
+	// Failures below grossRatio must also go on for minFailureTime, because one droplet of two may be down for a while.
+	grossRatio     = 0.6
+	minFailureTime = 40 * time.Second
 	// minRequests is how many requests say anything about a side, and manyRequests how many make guessed probes irrelevant.
 	minRequests  = 3
 	manyRequests = 10
-	// recentSpan is judged besides all requests, so that a long good start does not hide a side that has broken since.
-	recentSpan = 30 * time.Second
+	// RecentSpan is judged besides all requests, so that a long good start does not hide a side that has broken since.
+	RecentSpan = 30 * time.Second
 
-	// A side fails many of its requests from failingRatio, is down from downRatio, and is broken from brokenRatio.
-	failingRatio = 0.25
-	downRatio    = 0.5
-	brokenRatio  = 0.9
+	// FailingRatio is the share from which a side fails many of its requests.
+	FailingRatio = 0.25
+	// A side is down from downRatio, and broken from brokenRatio.
+	downRatio   = 0.5
+	brokenRatio = 0.9
 	// worseMargin is the least difference between the sides that is worth reporting.
 	worseMargin = 0.05
 
@@ -36,6 +40,8 @@ type responses struct {
 	before      verdict.Counts
 	// hasOld means that the old side gets such requests. Otherwise the time before stands for it.
 	hasOld bool
+	// isLimitAbsolute means that nothing is compared, and the limit alone decides.
+	isLimitAbsolute bool
 }
 
 // comparison is the two sides over one period.
@@ -43,6 +49,8 @@ type comparison struct {
 	latest, old verdict.Counts
 	// intervals is how many of the new side's intervals reach the limit.
 	intervals int
+	// lasted is the time from the first of those to the last.
+	lasted time.Duration
 }
 
 // since compares the requests from a time on. The old side counts only from the new one's first failure, because an outage of both may
@@ -58,6 +66,7 @@ func (r responses) since(start time.Time, limit float64) comparison {
 			firstFailure = i.Time
 		}
 		c.intervals++
+		c.lasted = i.Time.Sub(firstFailure)
 	}
 
 	if r.hasOld {
@@ -71,22 +80,39 @@ func (r responses) findWorse(now time.Time, limit, margin float64) (comparison, 
 	if r.hasOld && lately(r.old, minRequests).Ratio() >= downRatio {
 		return comparison{}, false
 	}
-	for _, start := range []time.Time{{}, now.Add(-recentSpan)} {
+	for _, start := range []time.Time{{}, now.Add(-RecentSpan)} {
 		c := r.since(start, limit)
-		if c.hasLasted() && aboveLimit(c.latest, limit) > margin && r.blames(c) {
+		if c.keepsFailing() && aboveLimit(c.latest, limit) > margin && r.blames(c) {
 			return c, true
 		}
 	}
 	return comparison{}, false
 }
 
-func (c comparison) hasLasted() bool {
+// isRepeated reports whether the new side's failures are more than one burst.
+func (c comparison) isRepeated() bool {
 	return c.latest.Failures >= minFailures && c.intervals >= minIntervals
+}
+
+// keepsFailing reports whether they have gone on for long enough to undo a change.
+func (c comparison) keepsFailing() bool {
+	return c.isRepeated() && (c.latest.Ratio() >= grossRatio || c.lasted >= minFailureTime)
+}
+
+// findMoreFailures returns all requests, and whether the new side is to blame for noticeably more failures, however far below the limit.
+func (r responses) findMoreFailures() (comparison, bool) {
+	c := r.since(time.Time{}, worseMargin)
+	hasLasted := c.isRepeated() && c.lasted >= minFailureTime/2
+	return c, hasLasted && c.latest.Ratio() >= c.old.Ratio()+worseMargin && r.blames(c)
 }
 
 // blames reports whether the new side fails clearly more than the old one, and has not merely taken over its failures.
 func (r responses) blames(c comparison) bool {
-	return above(c.latest, c.old) >= clearOfOld && !r.haveFailuresMoved(c)
+	if r.isLimitAbsolute {
+		return true
+	}
+	isClearlyMore := above(c.latest, c.old) >= clearOfOld && !isSimilar(c.old.Ratio(), c.latest.Ratio())
+	return isClearlyMore && !r.haveFailuresMoved(c)
 }
 
 // haveFailuresMoved reports whether the pool as a whole fails as it did before, as when round robin sends a broken path to one side.
@@ -102,11 +128,11 @@ func (r responses) haveFailuresMoved(c comparison) bool {
 
 // mayBeWorse reports whether the new side has more failures than the old one, and too few requests to show that it keeps the limit.
 func (r responses) mayBeWorse(now time.Time, limit float64) bool {
-	for _, start := range []time.Time{{}, now.Add(-recentSpan)} {
+	for _, start := range []time.Time{{}, now.Add(-RecentSpan)} {
 		c := r.since(start, limit)
 		isOldFlawless := c.old.Failures == 0
 		hasMore := c.latest.Failures > 0 && (isOldFlawless || above(c.latest, c.old) >= slightly)
-		hasMoved := c.hasLasted() && r.haveFailuresMoved(c)
+		hasMoved := c.isRepeated() && r.haveFailuresMoved(c)
 		if hasMore && !hasMoved && aboveLimit(c.latest, limit) > -clearOfLimit {
 			return true
 		}
@@ -128,6 +154,9 @@ func (r responses) findOutage(now time.Time) (comparison, bool) {
 // down finds a side whose latest requests mostly fail.
 var down = verdict.Threshold{Ratio: downRatio, MinFailures: minFailures, MinIntervals: 2, MinRequests: minFailures, Span: 7 * time.Second}
 
+// IsDown reports whether most of a side's latest requests have failed, for longer than one burst.
+func IsDown(w verdict.Window, now time.Time) bool { return down.Judge(w, now).Verdict == verdict.Bad }
+
 // lately returns the last intervals that have some requests together, or all if there are fewer.
 func lately(w verdict.Window, requests int64) (sum verdict.Counts) {
 	for i := len(w) - 1; i >= 0 && sum.Requests < requests; i-- {
@@ -138,8 +167,8 @@ func lately(w verdict.Window, requests int64) (sum verdict.Counts) {
 
 func total(w verdict.Window) verdict.Counts { return w.Since(time.Time{}) }
 
-// isSimilar reports whether a share of failures has at most doubled, and has risen by at most failingRatio.
-func isSimilar(before, now float64) bool { return now <= min(2*before, before+failingRatio) }
+// isSimilar reports whether a share of failures has at most doubled, and has risen by at most FailingRatio.
+func isSimilar(before, now float64) bool { return now <= min(2*before, before+FailingRatio) }
 
 // aboveLimit returns by how many standard deviations the share of failures exceeds a limit. It is negative below the limit.
 func aboveLimit(c verdict.Counts, limit float64) float64 {

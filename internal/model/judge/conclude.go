@@ -26,20 +26,20 @@ func (t trial) weighFailures() Result {
 		return Result{Basis: inventory.BasisClients, Failing: failing, Message: c.String() + t.describePaths()}
 	}
 
-	if latest := down.Judge(t.New.Clients, t.now); latest.Verdict == verdict.Bad && t.recentClients().Ratio() >= downRatio {
-		if t.IsRepair || !isSimilar(t.Before.Clients.Ratio(), latest.Counts.Ratio()) {
+	if t.areClientsDown() {
+		if t.IsRepair || !isSimilar(t.Before.Clients.Ratio(), t.recentClients().Ratio()) {
 			return byClients(Down, t.recentClients())
 		}
 		return byClients(AsBefore, t.recentClients())
 	}
-	if c, isWorse := t.clients().findWorse(t.now, worseMargin, 0); isWorse && c.latest.Ratio() >= c.old.Ratio()+worseMargin {
+	if c, isWorse := t.clients().findMoreFailures(); isWorse {
 		return Result{Basis: inventory.BasisClients, Failing: Worse, Message: t.describeClients(c)}
 	}
-	if recent := t.recentClients(); recent.Failures > 1 && recent.Ratio() >= min(failingRatio, t.MaxErrorRate) {
+	if recent := t.recentClients(); recent.Failures > 1 && recent.Ratio() >= min(FailingRatio, t.MaxErrorRate) {
 		return byClients(AsBefore, recent)
 	}
 
-	probes := t.Probes.Threshold(down).Judge(t.Probes.New, t.now)
+	probes := t.judgeLastProbes()
 	if probes.Verdict != verdict.Bad {
 		return Result{}
 	}
@@ -57,9 +57,23 @@ func (t trial) weighFailures() Result {
 	return byProbes
 }
 
-// recentClients returns the requests of the new side in recentSpan, or its last few if that has fewer.
+// judgeLastProbes returns Bad if most of the new side's last probes failed, however long ago they were sent.
+func (t trial) judgeLastProbes() verdict.Result {
+	probes := t.Probes.New
+	if len(probes) == 0 {
+		return verdict.Result{}
+	}
+	return t.Probes.Threshold(down).Judge(probes, probes[len(probes)-1].Time)
+}
+
+// areClientsDown reports whether most requests to the new side have failed lately, and still do.
+func (t trial) areClientsDown() bool {
+	return IsDown(t.New.Clients, t.now) && t.recentClients().Ratio() >= downRatio
+}
+
+// recentClients returns the requests of the new side in RecentSpan, or its last few if that has fewer.
 func (t trial) recentClients() verdict.Counts {
-	if recent := t.New.Clients.Since(t.now.Add(-recentSpan)); recent.Requests >= manyRequests {
+	if recent := t.New.Clients.Since(t.now.Add(-RecentSpan)); recent.Requests >= manyRequests {
 		return recent
 	}
 	return lately(t.New.Clients, manyRequests)
@@ -69,8 +83,8 @@ func (t trial) recentClients() verdict.Counts {
 func (t trial) weighSuccesses() Result {
 	clients := total(t.New.Clients)
 	probes := total(t.Probes.New)
-	doProbesPass := lately(t.Probes.New, 1).Failures == 0 && probes.Requests > 0 && lately(t.Probes.New, manyRequests).Ratio() < failingRatio
-	doClientsPass := clients.Requests >= minRequests && t.recentClients().Ratio() < failingRatio
+	doProbesPass := lately(t.Probes.New, 1).Failures == 0 && probes.Requests > 0 && lately(t.Probes.New, manyRequests).Ratio() < FailingRatio
+	doClientsPass := clients.Requests >= minRequests && t.recentClients().Ratio() < FailingRatio
 	ofClients := clients.String() + t.describePaths()
 
 	switch {
@@ -122,6 +136,9 @@ func (t trial) describeProbes(c comparison) string {
 }
 
 func (t trial) describe(c comparison, hasOld bool) string {
+	if !hasOld && c.old.Requests == 0 {
+		return fmt.Sprintf("%s %s", c.latest, t.Names.New)
+	}
 	if !hasOld {
 		return fmt.Sprintf("%s %s, and %d of %d before the change", c.latest, t.Names.New, c.old.Failures, c.old.Requests)
 	}

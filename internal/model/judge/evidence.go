@@ -40,6 +40,9 @@ type Before struct {
 type Rules struct {
 	// MaxErrorRate is the share of requests that the new side may fail.
 	MaxErrorRate float64
+	// IsLimitBinding means that MaxErrorRate alone decides for the role Instead, unless a request failed before the change. Otherwise a
+	// quiet time before it could never show that the change is to blame.
+	IsLimitBinding bool
 	// HasChecks means that the probes are the pool's declared checks, which clients' successes do not outweigh.
 	HasChecks bool
 	Role      Role

@@ -26,14 +26,15 @@ type trial struct {
 }
 
 func (t trial) decide() Result {
-	if t.Role == Reported || t.wasDown() {
-		if result, isEarly := t.awaitFirstEvidence(); isEarly {
-			return result
-		}
-		return t.conclude()
+	rules := []func() (Result, bool){t.findOutage, t.findBad, t.awaitFirstEvidence, t.awaitSample}
+	switch {
+	case t.Role == Reported:
+		rules = []func() (Result, bool){t.awaitFirstEvidence, t.awaitReport}
+	case t.wasDown():
+		rules = []func() (Result, bool){t.awaitFirstEvidence}
 	}
 
-	for _, rule := range []func() (Result, bool){t.findOutage, t.findBad, t.awaitFirstEvidence, t.awaitSample} {
+	for _, rule := range rules {
 		if result, matches := rule(); matches {
 			return result
 		}
@@ -42,10 +43,15 @@ func (t trial) decide() Result {
 }
 
 func (t trial) clients() responses {
-	return responses{latest: t.New.Clients, old: t.Old.Clients, before: t.Before.Clients, hasOld: t.Role != Instead}
+	r := responses{latest: t.New.Clients, old: t.Old.Clients, before: t.Before.Clients, hasOld: t.Role != Instead}
+	r.isLimitAbsolute = t.IsLimitBinding && !r.hasOld && r.before.Failures == 0
+	return r
 }
 
 func (t trial) probes() responses {
+	if t.HasChecks && !t.Probes.PassedBefore() { // the declaration is enough
+		return responses{latest: t.Probes.New, isLimitAbsolute: true}
+	}
 	return responses{latest: t.Probes.New, old: t.Probes.Old, before: t.Probes.Before, hasOld: true}
 }
 
@@ -58,7 +64,7 @@ func (t trial) wasDown() bool {
 		return false
 	}
 	old := lately(t.Old.Clients, manyRequests)
-	return old.Requests < minRequests || old.Ratio() >= failingRatio
+	return old.Requests < minRequests || old.Ratio() >= FailingRatio
 }
 
 // findOutage is the first rule.
@@ -112,10 +118,6 @@ func (t trial) mayOldFailToo() bool {
 // findFailingProbes returns the probes that the new side keeps failing. A guessed one must succeed on the old side.
 func (t trial) findFailingProbes(margin float64) (comparison, bool) {
 	probes := t.probes()
-	if t.HasChecks && !t.Probes.PassedBefore() { // nothing can be compared, so the declaration stands for an old side that passes
-		probes.hasOld = false
-		probes.before = verdict.Counts{Requests: manyRequests * manyRequests}
-	}
 	if c, isWorse := probes.findWorse(t.now, t.MaxErrorRate, margin); isWorse {
 		return c, true
 	}
@@ -125,8 +127,8 @@ func (t trial) findFailingProbes(margin float64) (comparison, bool) {
 	keepsHanging := t.Probes.IsSlow() && last.Failures >= probing.SlowFailures
 	isConfirmed := t.Probes.IsSlow() && t.New.Open >= minFailures && t.hasMoreOpen()
 	c := probes.since(time.Time{}, t.MaxErrorRate)
-	doesOldPass := c.old.Requests > 0 && c.old.Ratio() < failingRatio
-	return c, (keepsHanging || isConfirmed) && doesOldPass
+	doesOldPass := c.old.Requests > 0 && c.old.Ratio() < FailingRatio
+	return c, (keepsHanging || isConfirmed) && (doesOldPass || probes.isLimitAbsolute)
 }
 
 // mayProbesReject reports whether failing probes decide. The page that doproxy guesses may be unused, so clients get their turn first.
@@ -155,7 +157,7 @@ func (t trial) doClientsOutweighProbes() bool {
 		needed = minRequests
 	}
 	latest := lately(t.New.Clients, needed)
-	return latest.Requests >= needed && latest.Ratio() < failingRatio
+	return latest.Requests >= needed && latest.Ratio() < FailingRatio
 }
 
 // isStalling reports whether the last probe's response stalled, which the clients' counts show as a success.
@@ -167,9 +169,9 @@ func (t trial) isStalling() bool {
 func (t trial) isOldWorseForClients() bool {
 	old := t.Before.Clients
 	if t.Role != Instead {
-		old = t.Old.Clients.Since(t.now.Add(-recentSpan))
+		old = t.Old.Clients.Since(t.now.Add(-RecentSpan))
 	}
-	latest := t.New.Clients.Since(t.now.Add(-recentSpan))
+	latest := t.New.Clients.Since(t.now.Add(-RecentSpan))
 	return old.Ratio() >= latest.Ratio()+worseMargin && above(old, latest) >= clearOfOld
 }
 

@@ -29,6 +29,20 @@ func (t trial) awaitSample() (Result, bool) {
 	return Result{}, false
 }
 
+// awaitReport lets failures that have just begun become enough to say whether the new side is down.
+func (t trial) awaitReport() (Result, bool) {
+	const maxWait = 90 * time.Second
+
+	clients := lately(t.New.Clients, minRequests)
+	doClientsFail := clients.Failures > 1 && clients.Ratio() >= downRatio
+	doProbesFail := lately(t.Probes.New, 1).Failures > 0 && !t.doClientsOutweighProbes()
+	isUnclear := doClientsFail || (doProbesFail && t.judgeLastProbes().Verdict != verdict.Bad)
+	if !isUnclear || t.areClientsDown() {
+		return Result{}, false
+	}
+	return t.waitUntil(min(maxWait, t.Patience), "", "more requests, because the last ones have failed")
+}
+
 // waitUntil returns a wait that ends some time after the change began, and false once it has.
 func (t trial) waitUntil(end time.Duration, basis inventory.Basis, what string) (Result, bool) {
 	return Result{Verdict: Pending, Basis: basis, Message: what, Until: t.Began.Add(end)}, !t.hasPassed(end)
@@ -36,7 +50,7 @@ func (t trial) waitUntil(end time.Duration, basis inventory.Basis, what string) 
 
 func (t trial) awaitRequests() (Result, bool) {
 	clients := t.clients()
-	hasComparison := clients.hasOld || clients.before.Requests > 0
+	hasComparison := clients.hasOld || clients.isLimitAbsolute || clients.before.Requests > 0
 	if !hasComparison || !clients.mayBeWorse(t.now, t.MaxErrorRate) {
 		return Result{}, false
 	}

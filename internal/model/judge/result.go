@@ -47,15 +47,3 @@ type Result struct {
 	// IsOldBroken means that the old side fails nearly every request.
 	IsOldBroken bool
 }
-
-// Record returns what is stored about a change that ends with the result.
-func (r Result) Record() *inventory.GuardResult {
-	record := &inventory.GuardResult{Verdict: inventory.VerdictInconclusive, Basis: r.Basis, Message: r.Message, IsOutage: r.Failing == Down}
-	switch {
-	case r.Verdict == Verified:
-		record.Verdict = inventory.VerdictPassed
-	case r.Verdict == Bad, r.Failing != NotFailing:
-		record.Verdict = inventory.VerdictFailed
-	}
-	return record
-}

@@ -3,6 +3,7 @@ package release
 import (
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/judge"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/scalein"
@@ -155,7 +156,7 @@ func inheritBaseline(st *inventory.State, p *inventory.Pool, now time.Time) inve
 	last := CurrentRollout(st, p)
 	hasPassed := last.Guard != nil && last.Guard.Verdict == inventory.VerdictPassed
 	switch {
-	case hasPassed && now.Sub(last.Since) < working.Span: // the reports may still count the droplets that it replaced
+	case hasPassed && now.Sub(last.Since) < judge.RecentSpan: // the reports may still count the droplets that it replaced
 		b.ErrorPercent = 0
 	case IsInProgress(last) && last.Outage != nil: // the pool worked until that rollout
 		b.ErrorPercent = last.Baseline.ErrorPercent

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/judge"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -75,7 +76,7 @@ func (s start) hasCompletedBefore() bool {
 // isStableBroken reports whether the pool failed many of its clients before the rollouts that have not finished, and its stable release has
 // not been seen to work since.
 func (s start) isStableBroken(r *inventory.Rollout) bool {
-	isBroken := r.Baseline.IsDown || float64(r.Baseline.ErrorPercent) >= 100*working.Ratio
+	isBroken := r.Baseline.IsDown || float64(r.Baseline.ErrorPercent) >= 100*judge.FailingRatio
 	if s.isLastStable() {
 		return isBroken
 	}

@@ -4,13 +4,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/judge"
 	"github.com/doproxy/doproxy/internal/model/probing"
-	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
-
-// minProbeTime is for how long quiet new droplets are probed while they pass.
-const minProbeTime = 6 * time.Second
 
 // ProbeNeed returns the probes that would help to judge the new droplets now.
 func (w *Watch) ProbeNeed(st *inventory.State, p *inventory.Pool, now time.Time) probing.Need {
@@ -27,9 +24,7 @@ func (w *Watch) ProbeNeed(st *inventory.State, p *inventory.Pool, now time.Time)
 	if w.needsProbes(now) {
 		need.New = probing.Target{State: st, Droplets: latest}
 	}
-	if !w.servesClients(now) {
-		need.Old = need.Baseline
-	}
+	need.Old = need.Baseline
 	return need
 }
 
@@ -37,26 +32,23 @@ func isInRotation(d *inventory.Droplet) bool { return d.Phase == inventory.Servi
 
 // needsProbes reports whether the new droplets that serve should get another probe.
 func (w *Watch) needsProbes(now time.Time) bool {
-	switch {
-	case !w.hasBegun():
+	if !w.hasBegun() {
 		return false
-	case !w.hasProbeResult: // even in a busy pool, because only probes notice a response that stalls
-		return true
-	case w.servesClients(now):
-		return false
-	case now.Sub(w.since) < minProbeTime, w.isInOutage:
-		return true
 	}
-	isUnproven := w.probes.Failure != nil && w.judgeProbes(now).Verdict != verdict.Good
-	return w.isFailing(now) || isUnproven
+	evidence := w.evidence()
+	if len(evidence.Probes.New) == 0 { // a pool that cannot be probed is tried once
+		return !w.hasProbeResult
+	}
+	return w.isInOutage || judge.NeedsProbes(evidence, w.rules, now)
 }
 
 // isWaitingForProbes reports whether the rollout cannot continue without further probes.
 func (w *Watch) isWaitingForProbes(now time.Time) bool {
-	if w.isInOutage || !w.hasProbeResult {
+	if w.isInOutage || !w.hasProbeResult || now.Sub(w.since) < w.rules.Patience {
 		return true
 	}
-	return w.passedBefore() && w.areProbesFailing(now)
+	doesFailureCount := w.probes.PassedBefore() || w.rules.HasChecks
+	return doesFailureCount && hasJustFailed(w.probes.New)
 }
 
 // reachable returns the new and the old droplets that pass the leader's own health check.
@@ -79,51 +71,23 @@ func reachable(st *inventory.State, p *inventory.Pool) (latest, old []*inventory
 // observeProbes summarizes the probes that have ended, except the failures of droplets that were not ready yet.
 func (w *Watch) observeProbes() {
 	counted := slices.DeleteFunc(slices.Clone(w.series.Results()), w.isExcused)
-	w.probes = probing.Summarize(counted)
+	w.probes = w.series.Evidence(counted, w.isEnforced)
 	w.hasProbeResult = slices.ContainsFunc(counted, func(r probing.Result) bool { return r.Side != probing.Old })
-}
-
-// probeResponses returns the probes for a comparison. A slow page gets few of them, so one failure is enough for a suspicion. Once the
-// failures have lasted, so is one probe of the old droplets for the comparison.
-func (w *Watch) probeResponses() responses {
-	r := responses{latest: w.probes.New, old: w.probes.Old, broken: w.probes.Threshold(broken), minOld: working.MinRequests, minSuspect: 1}
-	streak := r.streak()
-	hasLasted := len(streak) > 0 && streak[len(streak)-1].Time.Sub(streak[0].Time) >= probing.SlowFailureTime
-	if hasLasted || w.probes.IsSlow() {
-		r.minOld = 1
-	}
-	return r
-}
-
-// judgeProbes returns whether the new droplets pass their probes. If none has failed, one is enough.
-func (w *Watch) judgeProbes(now time.Time) verdict.Result {
-	threshold := working
-	if w.probes.Failure == nil {
-		threshold.MinRequests = 1
-	}
-	return threshold.Judge(w.probes.New, now)
-}
-
-// passedBefore reports whether the old droplets passed their probes before the change.
-func (w *Watch) passedBefore() bool {
-	before := w.series.Baseline()
-	return before.Requests > 0 && before.Ratio() < down.Ratio
-}
-
-// oldProbes returns the probes of the old droplets since a new one has failed, or their baseline until the first of those has ended.
-func (w *Watch) oldProbes() verdict.Counts {
-	if len(w.probes.Old) == 0 {
-		return w.series.Baseline()
-	}
-	return w.probes.Old.Since(time.Time{})
-}
-
-// areProbesFailing reports whether the last probes of the new droplets failed, and their clients do not outweigh that.
-func (w *Watch) areProbesFailing(now time.Time) bool {
-	return len(w.probeResponses().streak()) > 0 && !w.servesClients(now)
 }
 
 func (w *Watch) haveAllProbesFailed() bool { return w.probes.New.Since(time.Time{}).Ratio() == 1 }
 
-// awaitsResponse reports whether the first probes are still in progress.
-func (w *Watch) awaitsResponse() bool { return !w.hasProbeResult && w.series.AwaitsNew() }
+// enforcedChecks returns which declared checks a rollout must pass even if they failed before it: all of them if it has a new image.
+func enforcedChecks(st *inventory.State, p *inventory.Pool, r *inventory.Rollout) func(path string) bool {
+	stable := st.Generation(p.Name, r.Stable)
+	hasNewImage := IsInProgress(r) && (stable == nil || imageOf(&stable.Template) != imageOf(&p.Template))
+	return func(string) bool { return hasNewImage }
+}
+
+// imageOf returns the image that has a template's application.
+func imageOf(t *inventory.Template) string {
+	if t.Container != nil {
+		return t.Container.Image
+	}
+	return t.Image
+}

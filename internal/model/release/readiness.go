@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/model/judge"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/probing"
-	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -51,6 +51,7 @@ func (w *Watch) observeStartups(st *inventory.State, p *inventory.Pool, now time
 	maps.DeleteFunc(w.startups, func(name string, _ startup) bool { return st.Droplets.Get(name) == nil })
 
 	r := CurrentRollout(st, p)
+	w.observeProbes()
 	mayWithhold := w.mayWithhold(st, p, now)
 	var overdue []string
 	for _, d := range st.PoolDroplets(p.Name) {
@@ -78,7 +79,11 @@ func (w *Watch) observeStartups(st *inventory.State, p *inventory.Pool, now time
 	}
 	w.observeProbes()
 
-	if mayWithhold && w.failsWithoutClients(now) {
+	if !mayWithhold || len(overdue) == 0 || w.mayClientsDecide() {
+		return
+	}
+	if result := w.judgeWithheld(now); result.Verdict == judge.Bad {
+		w.rejection = result
 		for _, name := range overdue {
 			w.startups[name] = startup{state: neverReady}
 		}
@@ -91,14 +96,21 @@ func (w *Watch) mayWithhold(st *inventory.State, p *inventory.Pool, now time.Tim
 	switch {
 	case IsInProgress(r) && (IsRollback(st, r) || !IsRunning(r)), r.Outage != nil:
 		return false
-	case w.haveAllProbesFailed() && w.hasServedClients(): // they do not need the page that the probes request
+	case !w.rules.HasChecks && w.haveAllProbesFailed() && w.hasServedClients(): // they do not need the page that the probes request
 		return false
-	case !w.passedBefore() && !w.awaitsBaseline(now), down.Judge(w.probes.Old, now).Verdict == verdict.Bad:
+	case !w.probes.PassedBefore() && !w.awaitsBaseline(now), judge.IsDown(w.probes.Old, now):
 		return false
-	case down.Judge(w.clients.Baseline, now).Verdict == verdict.Bad: // the release may be the fix
+	case judge.IsDown(w.clients.Baseline, now): // the release may be the fix
 		return false
 	}
 	return w.canCarryLoad(st, p, now)
+}
+
+// hasServedClients reports whether most clients of the new droplets have got a good response. One is not enough, because it may be a
+// monitor's.
+func (w *Watch) hasServedClients() bool {
+	all := w.clients.Subject.Since(time.Time{})
+	return all.Requests-all.Failures > max(1, all.Failures)
 }
 
 // awaitsBaseline reports whether the old droplets may still pass their first probes, as just after a change of leader.
@@ -140,15 +152,22 @@ func isUpOnLeader(st *inventory.State, d *inventory.Droplet) bool {
 // hasPassedProbe reports whether a droplet's last probe has not failed. One that cannot be sent, as in maintenance, withholds nothing.
 func (w *Watch) hasPassedProbe(d *inventory.Droplet) bool {
 	last, hasEnded := w.series.LastResult(d.Name)
-	return hasEnded && !last.HasFailed()
+	return hasEnded && !w.series.Excuse(last, w.isEnforced).HasFailed()
 }
 
-// failsWithoutClients reports whether the probes reject a release that has never served, and no client could show that they are wrong.
-func (w *Watch) failsWithoutClients(now time.Time) bool {
-	if w.hasBegun() || w.haveOldClients() {
-		return false
-	}
-	return w.probeResponses().compare(now, 0, true) == worse
+// mayClientsDecide reports whether a release has served, or clients could show that they do not need the page that doproxy has guessed.
+func (w *Watch) mayClientsDecide() bool {
+	mayDisagree := !w.rules.HasChecks && w.clients.Stable.Requests > 0
+	return w.hasBegun() || mayDisagree
+}
+
+// judgeWithheld judges new droplets that have had only probes.
+func (w *Watch) judgeWithheld(now time.Time) judge.Result {
+	evidence := w.evidence()
+	evidence.Began = w.clients.Since
+	rules := w.rules
+	rules.Role = judge.Ahead
+	return judge.Change(evidence, rules, now)
 }
 
 // isExcused reports whether a probe failed on a droplet that has become ready since, or still may.

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/judge"
 	"github.com/doproxy/doproxy/internal/model/probing"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
@@ -145,7 +146,7 @@ func isRejected(random *rand.Rand, perSecond float64, droplets []modelDroplet) b
 			}
 			return 0, nil
 		})
-		decision := w.judge(now, situation{hasBaseline: true})
+		decision := w.decisionOf(judge.Change(w.evidence(), w.rules, now))
 		if decision.Verdict == Bad {
 			return true
 		}
@@ -158,7 +159,7 @@ var modelRates = []float64{0, 0.2, 10, 1000}
 
 // newWatch returns a watch whose new droplets have just begun to serve.
 func newWatch(start time.Time) *Watch {
-	return &Watch{since: start, clients: verdict.Begin(start, newKey), series: new(probing.Series)}
+	return &Watch{since: start, clients: verdict.Begin(start, newKey), series: new(probing.Series), rules: guardRules(new(inventory.Pool))}
 }
 
 func (m errorModel) countRejected(perSecond float64, rollouts int) (rejected int) {
@@ -215,11 +216,11 @@ func TestGuardRejectsStalledResponses(t *testing.T) {
 			}
 			return 0, nil
 		})
-		decision := w.judge(now, situation{hasBaseline: true})
+		decision := w.decisionOf(judge.Change(w.evidence(), w.rules, now))
 		if decision.Verdict == Bad {
 			return
 		}
-		if decision.Verdict != Pending && !w.awaitsResponse() {
+		if decision.Verdict != Pending {
 			t.Fatalf("after %s, the old droplets may be removed", at)
 		}
 	}

@@ -2,11 +2,11 @@ package release
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/doproxy/doproxy/fleet/analysis"
+	"github.com/doproxy/doproxy/internal/model/judge"
 	"github.com/doproxy/doproxy/internal/model/probing"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
@@ -53,18 +53,19 @@ type Watch struct {
 	since   time.Time // when this watch first saw one of them serve, or zero
 	size    int       // the desired size when the watch began
 	clients verdict.Comparison
-	// finished and waiting are the new droplets' requests in the nodes' totals, which include the time under earlier leaders.
-	finished     verdict.Counts
-	waiting      int64
-	unfinished   int64     // like waiting, with those whose clients have left
-	lastWait     time.Time // when waiting was last above 0, or zero
-	mayBeCounted bool      // a client has just left, and its node may yet count that as a failure
-	oldWaiting   int64     // like waiting, of the old droplets
+	rules   judge.Rules
+	// errorPercent is the share of requests that failed before the rollout.
+	errorPercent int
+	// open, oldOpen and openBefore are the requests that await a response: of the new droplets, of the old ones, and the most that the
+	// pool had before a new one served.
+	open, oldOpen, openBefore int64
 
+	isEnforced     func(path string) bool // of a declared check that failed before
 	series         *probing.Series
 	probes         probing.Evidence   // of the results that count
 	hasProbeResult bool               // one of those is of a new droplet, even if its outcome is unknown
 	startups       map[string]startup // by droplet
+	rejection      judge.Result       // of the droplets that are neverReady
 	isInOutage     bool
 
 	log          []string // of a new droplet, while requests fail
@@ -87,6 +88,11 @@ func (w *Watch) Observe(st *inventory.State, p *inventory.Pool, now time.Time) *
 		w.size = p.Desired
 	}
 	w.isInOutage = r.Outage != nil
+	w.rules = guardRules(p)
+	w.isEnforced = enforcedChecks(st, p, r)
+	if IsInProgress(r) { // a replacement for max_age or rebalancing starts only while the pool works
+		w.errorPercent = r.Baseline.ErrorPercent
+	}
 	if w.since.IsZero() && len(serving) > 0 {
 		w.since = now
 	}
@@ -96,7 +102,7 @@ func (w *Watch) Observe(st *inventory.State, p *inventory.Pool, now time.Time) *
 		samples[node] = splitSample(st, r, of.Pools[p.Name])
 	}
 	w.clients = w.clients.Observe(now, samples)
-	w.observeTotals(samples, now)
+	w.observeOpen(samples)
 	w.observeStartups(st, p, now)
 	return w
 }
@@ -120,6 +126,8 @@ func (w *Watch) next(subject string, r *inventory.Rollout, now time.Time) *Watch
 
 	next.series = w.series
 	next.startups = w.startups
+	next.rejection = w.rejection
+	next.openBefore = w.openBefore
 	next.series.ClearResults()
 	if w.subject != subject {
 		next.series.RenewBudget()
@@ -158,21 +166,53 @@ func splitSample(st *inventory.State, r *inventory.Rollout, sample inventory.Poo
 	return sample
 }
 
-func (w *Watch) clientResponses() responses {
-	return responses{
-		latest: w.clients.Subject, old: w.clients.Baseline,
-		broken: broken, minOld: working.MinRequests, minSuspect: working.MinFailures,
+// observeOpen counts the open requests in the nodes' totals, which include those from under an earlier leader.
+func (w *Watch) observeOpen(samples map[string]inventory.PoolSample) {
+	w.open = 0
+	w.oldOpen = 0
+	for _, sample := range samples {
+		open := verdict.Waiting(sample.Generations[newKey], sample)
+		w.open += open
+		w.oldOpen += min(verdict.Waiting(sample.Generations[oldKey], sample), int64(sample.InFlight)-open)
+	}
+	if !w.hasBegun() {
+		w.openBefore = max(w.openBefore, w.oldOpen)
 	}
 }
 
-// isFailing reports whether the new droplets' last requests failed.
-func (w *Watch) isFailing(now time.Time) bool {
-	return len(w.clientResponses().streak()) > 0 || w.areProbesFailing(now)
+// evidence returns what the judge needs.
+func (w *Watch) evidence() judge.Evidence {
+	e := judge.Evidence{
+		Began:     w.since,
+		New:       judge.Side{Clients: w.clients.Subject, Open: w.open, Abandoned: max(0, w.clients.Canary.Unfinished-w.open)},
+		Old:       judge.Side{Clients: w.clients.Baseline, Open: w.oldOpen, Abandoned: max(0, w.clients.Stable.Unfinished-w.oldOpen)},
+		Before:    judge.Before{Open: w.openBefore},
+		Probes:    w.probes,
+		IsProbing: !w.hasProbeResult && w.series.AwaitsNew(),
+	}
+	if w.errorPercent > 0 {
+		e.Before.Clients = verdict.Counts{Requests: 100, Failures: int64(w.errorPercent)}
+	}
+	if w.isInOutage { // a new leader's baseline is from the outage
+		e.Probes.Before = verdict.CountProbe(nil)
+	}
+	return e
 }
 
-// isStalling reports whether the last probes stalled, in which case the clients' successes may not be real.
-func (w *Watch) isStalling() bool {
-	return errors.Is(w.probes.Failure, verdict.ErrStalled) && len(w.probeResponses().streak()) > 0
+// isFailing reports whether the new droplets' last requests or probes failed.
+func (w *Watch) isFailing() bool {
+	return hasJustFailed(w.clients.Subject) || hasJustFailed(w.probes.New)
+}
+
+// areBothFailing reports whether the last requests or probes failed on both sides, or on the new one before the old one has had any.
+func (w *Watch) areBothFailing() bool {
+	isOldUntried := len(w.clients.Baseline)+len(w.probes.Old) == 0
+	isOldFailing := hasJustFailed(w.clients.Baseline) || hasJustFailed(w.probes.Old)
+	return w.isFailing() && (isOldFailing || isOldUntried)
+}
+
+func hasJustFailed(w verdict.Window) bool {
+	return len(w) > 0 && w[len(w)-1].Ratio() >= judge.FailingRatio
 }
 
 // DueLog returns the droplet whose log to read now, or nil. It is read from the first failures on, so that no rollback waits for it.
@@ -184,7 +224,7 @@ func (w *Watch) DueLog(st *inventory.State, p *inventory.Pool, now time.Time) *i
 	if last, isFailing := w.startupFailure(); isFailing {
 		return st.Droplets.Get(last.Droplet)
 	}
-	if !w.isFailing(now) {
+	if !w.isFailing() {
 		return nil
 	}
 	latest, _ := reachable(st, p)
