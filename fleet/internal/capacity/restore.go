@@ -13,7 +13,7 @@ import (
 )
 
 // Restore proposes to bring back the draining and kept droplets that the pool needs: those of its latest template, and otherwise those of
-// the stable one in the place of rejected droplets.
+// the stable one, in the place of rejected droplets or beside failing ones.
 func Restore(pool *draft.Pool, target rollout.Target) *draft.Proposal {
 	if pool.IsRolledBack() || len(restorable(pool, target)) == 0 { // the rollback's own transaction may be full
 		return nil
@@ -34,8 +34,11 @@ func restore(p *draft.Proposal, m *draft.Droplet) {
 	r := p.Rollout()
 	isDeployed := !p.IsRestoring() && !r.IsOutdated(m.Droplet, p.TemplateHashes())
 	message := "restored by a rollback"
-	if isDeployed {
+	switch {
+	case isDeployed:
 		message = "reused, because it has the template that is deployed"
+	case p.Permit().RestartsKept:
+		message = "restarted, because requests to the new droplets fail"
 	}
 
 	served := p.View.Now
@@ -77,6 +80,12 @@ func restorable(p *draft.Pool, target rollout.Target) []*draft.Droplet {
 	isCurrent := func(m *draft.Droplet) bool { return !r.IsOutdated(m.Droplet, hashes) }
 	if latest := takeLacking(p, all, target.MaxRestored, isCurrent); len(latest) > 0 {
 		return latest
+	}
+
+	if target.RestartsKept {
+		return takeLacking(p, all, target.Desired(p), func(m *draft.Droplet) bool {
+			return !isCurrent(m) && (m.KeptBy == r.Generation || m.RestoredBy == r.Generation)
+		})
 	}
 
 	stable := p.Fallback()

@@ -2,6 +2,7 @@ package judge
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/probing"
@@ -95,12 +96,26 @@ func (t trial) findBad() (Result, bool) {
 	}
 
 	if c, isFailing := t.findFailingProbes(margin); isFailing && t.mayProbesReject() {
-		return Result{Verdict: Bad, Basis: t.probeBasis(), Message: t.describeProbes(c)}, true
+		return t.rejectByProbes(c), true
 	}
 	if t.AnalysisFailure != "" && !t.isOldBroken() {
 		return Result{Verdict: Bad, Basis: inventory.BasisClients, Message: t.AnalysisFailure}, true
 	}
 	return Result{}, false
+}
+
+// rejectByProbes returns the result for failing probes. If many clients have failed too, it says what they got.
+func (t trial) rejectByProbes(probes comparison) Result {
+	clients := t.clients().since(time.Time{}, t.MaxErrorRate)
+	if clients.latest.Failures >= manyRequests && !t.HasChecks {
+		return Result{Verdict: Bad, Basis: inventory.BasisClients, Message: t.describeClients(clients)}
+	}
+
+	message := t.describeProbes(probes)
+	if served := clients.latest.Requests - clients.latest.Failures; served > clients.latest.Failures && !t.HasChecks && !t.isStalling() {
+		message += fmt.Sprintf("; its good responses to clients (%d) are too few to outweigh the probes", served)
+	}
+	return Result{Verdict: Bad, Basis: t.probeBasis(), Message: message}
 }
 
 // mayOldFailToo reports whether an old side without clients has begun to fail its probes, or has yet to pass one that the new side fails.

@@ -156,6 +156,7 @@ func (m *machine) permitFor(decision Decision) Permit {
 		permit.WaivesProof = true
 	case decision.Verdict == Pending, AwaitsSource(m.State, m.Pool):
 		permit.KeepsOld = true
+		permit.RestartsKept = decision.NeedsKept
 	case decision.isRepair():
 		permit.WaivesProof = true
 	}

@@ -55,6 +55,8 @@ type Decision struct {
 	AreOldBroken bool
 	// AreNewWorse means that the new droplets fail too many requests to be proven and too few to be bad, and the old ones work.
 	AreNewWorse bool
+	// NeedsKept means that a Pending verdict takes a comparison with the kept droplets, which must restart for it.
+	NeedsKept bool
 	// Guard is what a rollout that completes now records about its requests. It is nil if none were watched.
 	Guard *inventory.GuardResult
 	// Analysis is the comparison of a canary, if one serves.

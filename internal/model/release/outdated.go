@@ -34,7 +34,7 @@ func Outdated(o Observation, t Target) []string {
 // spareBooting drops the booting droplets that are known to work, or may already have clients.
 func (m *machine) spareBooting(all []Droplet, isStable func(Droplet) bool) []Droplet {
 	// In a pool that grew from zero, only the new template is known to work once it is proven.
-	isOvertaken := !m.servesOld() && m.isProven()
+	isOvertaken := !m.servesOld() && m.isProven() && !m.permit.RestartsKept
 	return slices.DeleteFunc(all, func(d Droplet) bool {
 		switch {
 		case d.isServing():

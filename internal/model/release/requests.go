@@ -60,7 +60,13 @@ func (m *machine) judgeRequests() Decision {
 	if rules.IsRepair || !m.isAnyOldUp() {
 		rules.Role = judge.Reported
 	}
-	decision := w.decisionOf(judge.Change(evidence, rules, m.Now))
+	result := judge.Change(evidence, rules, m.Now)
+	decision := w.decisionOf(result)
+	if rules.Role == judge.Reported && !rules.IsRepair && !m.IsFrozen {
+		if withKept, doesDiffer := m.judgeWayBack(result); doesDiffer {
+			decision = withKept
+		}
+	}
 
 	outage := m.Rollout.Outage
 	isInOutage := outage != nil && Reason(outage.Reason) != Unhealthy

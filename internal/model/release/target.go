@@ -29,6 +29,8 @@ type Permit struct {
 	WaivesProof bool
 	// KeepsOld means that the judge or the pool's source still needs the old droplets that work.
 	KeepsOld bool
+	// RestartsKept means that the kept droplets of the stable release return to service beside the new ones.
+	RestartsKept bool
 	// StopsSurge means that no replacement is created. The pool still keeps its desired size.
 	StopsSurge bool
 }

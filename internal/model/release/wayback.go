@@ -1,0 +1,80 @@
+package release
+
+import (
+	"slices"
+	"time"
+
+	"github.com/doproxy/doproxy/internal/model/judge"
+	"github.com/doproxy/doproxy/internal/model/probing"
+	"github.com/doproxy/doproxy/internal/model/verdict"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// A release can begin to fail after its old droplets have stopped, as with a leak. While its rollout is open, the kept droplets then
+// restart beside the new ones, once. The usual comparison decides from there, because a migration may have broken them.
+
+// judgeWayBack returns the decision about new droplets that have no old one beside them, and false if kept droplets do not change it.
+// alone is the judge's result without a comparison.
+func (m *machine) judgeWayBack(alone judge.Result) (Decision, bool) {
+	if d, isFound := m.findWayBack(m.isRestarting); isFound {
+		return m.awaitRestart(d), true
+	}
+	d, isFound := m.findWayBack(m.canRestart)
+	if !isFound || slices.ContainsFunc(m.Droplets, m.wasRestarted) {
+		return Decision{}, false
+	}
+
+	result := m.Watch.judgeAgainstBefore(m.Now)
+	switch {
+	case result.Verdict == judge.Bad, alone.Failing == judge.Down:
+		return m.awaitRestart(d), true
+	case result.Verdict == judge.Pending:
+		return m.Watch.decisionOf(result), true
+	}
+	return Decision{}, false
+}
+
+// judgeAgainstBefore compares the new droplets' clients with those that the old droplets had. Probes would have no other side.
+func (w *Watch) judgeAgainstBefore(now time.Time) judge.Result {
+	evidence := w.evidence()
+	evidence.Old = judge.Side{}
+	evidence.Probes = probing.Evidence{}
+	evidence.Before.Clients = evidence.Before.Clients.Add(verdict.Count(w.clients.Stable))
+	rules := w.rules
+	rules.Role = judge.Instead
+	return judge.Change(evidence, rules, now)
+}
+
+// findWayBack returns a selected droplet that the rollout still waits for.
+func (m *machine) findWayBack(isSelected func(Droplet) bool) (Droplet, bool) {
+	i := slices.IndexFunc(m.Droplets, func(d Droplet) bool { return isSelected(d) && !m.hasPassed(m.restartDeadline(d)) })
+	if i < 0 || !m.isReplacing() {
+		return Droplet{}, false
+	}
+	return m.Droplets[i], true
+}
+
+func (m *machine) restartDeadline(d Droplet) time.Time {
+	return m.Clock.Deadline(d.Since, maxPatience(m.Pool))
+}
+
+func (m *machine) awaitRestart(d Droplet) Decision {
+	return Decision{
+		Verdict: Pending, Message: "the kept droplets to restart, because requests to the new ones fail",
+		Until: m.restartDeadline(d), NeedsKept: true,
+	}
+}
+
+// canRestart reports whether this rollout has kept a droplet of the release that it would roll back to.
+func (m *machine) canRestart(d Droplet) bool {
+	isKept := d.IsRestorable() && d.KeptBy == m.Rollout.Generation
+	return isKept && hasStableTemplate(m.State, m.Rollout, d.Droplet)
+}
+
+func (m *machine) wasRestarted(d Droplet) bool {
+	return d.RestoredBy == m.Rollout.Generation && !m.isNew(d)
+}
+
+func (m *machine) isRestarting(d Droplet) bool {
+	return m.wasRestarted(d) && d.Presence == Staying && d.Phase == inventory.Booting
+}
