@@ -83,7 +83,7 @@ func (c *comparison) compare(path string, before, after reflect.Value) {
 			c.compareVariants(at, before.Interface().(inventory.Template), after.Interface().(inventory.Template))
 		case at == secretsField, "template."+at == secretsField:
 			c.compareSecrets(at, a.Interface().(map[string]string), b.Interface().(map[string]string))
-		case f.IsStruct() && a.Kind() != reflect.Slice:
+		case f.IsStruct() && !f.IsList():
 			c.compare(at+".", orEmpty(a), orEmpty(b))
 		default:
 			textBefore, isSetBefore := describeField(f, a)

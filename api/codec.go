@@ -130,6 +130,9 @@ func (r *reader) field(path string, p *fieldPair, from protoreflect.Value, into 
 			return true
 		})
 		into.Set(reflect.ValueOf(all))
+	case p.message.IsList() && into.Kind() == reflect.Pointer:
+		into.Set(reflect.New(into.Type().Elem()))
+		r.field(path, p, from, into.Elem())
 	case p.message.IsList():
 		for i := range from.List().Len() {
 			if name, isText := from.List().Get(i).Interface().(string); isText && schema.AppendExpanded(into, name) {
@@ -225,9 +228,7 @@ func writeMessage(v reflect.Value, m protoreflect.Message) {
 			}
 			continue
 		case p.message.IsList():
-			for i := range from.Len() {
-				m.Mutable(p.message).List().Append(p.toMessage(from.Index(i)))
-			}
+			writeList(reflect.Indirect(from), &p, m)
 			continue
 		case from.Kind() == reflect.Pointer && !from.IsNil():
 			from = from.Elem()
@@ -237,6 +238,16 @@ func writeMessage(v reflect.Value, m protoreflect.Message) {
 		if value := p.toMessage(from); value.IsValid() {
 			m.Set(p.message, value)
 		}
+	}
+}
+
+// writeList appends the entries of a list to a message's field. The list is not valid if a nil pointer stands for it.
+func writeList(list reflect.Value, p *fieldPair, m protoreflect.Message) {
+	if !list.IsValid() {
+		return
+	}
+	for i := range list.Len() {
+		m.Mutable(p.message).List().Append(p.toMessage(list.Index(i)))
 	}
 }
 

@@ -508,6 +508,12 @@ pools:
     #  healthy_deadline: 10m
     #  weight_ramp: 10s
     #  guard: rollback
+    #  # Up to 5 requests that must succeed after a change (an example). Without them, doproxy chooses a page to probe.
+    #  checks:
+    #    - path: /api/orders
+    #      status: 200-299
+    #  # A new pool stores 25%. A pool without a stored value has 60%.
+    #  max_error_rate: 25%
     #  # The default is 10m in a container pool.
     #  keep_previous: 0s
     #  # Canary release: evaluate a few new droplets before replacing the rest. Disabled without this key.

@@ -71,6 +71,9 @@ func (s *PoolSpec) Normalize() {
 	if s.Firewall != nil && len(s.Firewall.Inbound) == 0 {
 		s.Firewall = nil
 	}
+	if s.Rollout != nil && len(s.Rollout.checks()) == 0 {
+		s.Rollout.Checks = nil
+	}
 	if s.Rollout != nil && *s.Rollout == (RolloutPolicy{}) {
 		s.Rollout = nil
 	}

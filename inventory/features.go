@@ -129,7 +129,7 @@ func (s *State) Skew() *VersionSkew {
 // FeaturesBeyond names the settings in use that a version which knows this many features ignores.
 func (s *State) FeaturesBeyond(known int) []string {
 	found := s.ignoredBy(known)
-	for _, feature := range append([]string{runtimeFeature}, poolDefaultFeatures...) {
+	for _, feature := range append([]string{runtimeFeature, errorRateFeature}, poolDefaultFeatures...) {
 		delete(found, featureNumbers[feature]) // users cannot remove it, so it would rule out a downgrade
 	}
 	return found.texts()

@@ -25,8 +25,12 @@ type RolloutPolicy struct {
 	HealthyDeadline Duration `json:"healthy_deadline,omitempty" default:"10m" min:"10s" max:"168h"`
 	// WeightRamp is how long a new droplet's weight takes from 10 to 100 percent. Default 10s.
 	WeightRamp Duration `json:"weight_ramp,omitempty" default:"10s" min:"100ms" max:"1h"`
-	// Guard is what happens to a release that fails most of its requests. ActionNone deploys it anyway.
+	// Guard is what happens to a release that fails its checks or too many requests. ActionNone deploys it anyway.
 	Guard string `json:"guard,omitempty" oneof:"rollback none"`
+	// Checks replace the probe that doproxy would guess. The pointer keeps the policy comparable. See Pool.RolloutChecks.
+	Checks *[]RolloutCheck `json:"checks,omitempty" none:"" most:"5"`
+	// MaxErrorRate is the percentage of requests that a change may fail, such as "25%". See Pool.MaxErrorRate.
+	MaxErrorRate string `json:"max_error_rate,omitempty" none:"60%" check:"percentage"`
 	// KeepPrevious is how long replaced droplets are kept for a rollback. See State.KeepTime.
 	KeepPrevious *Duration `json:"keep_previous,omitempty" none:"10m with a container, otherwise 0s" min:"0s" max:"24h"`
 	// Canary has some droplets of the new template judged before the others are replaced; nil has none.
@@ -123,6 +127,8 @@ type Rollout struct {
 	Proven time.Time `json:"proven,omitzero"`
 	// Baseline is how the pool worked when the rollout began or was last resumed.
 	Baseline Baseline `json:"baseline,omitzero"`
+	// NewChecks has the paths of the rollout.checks that were added or changed together with this template.
+	NewChecks []string `json:"new_checks,omitempty"`
 	// PeakSize is the most droplets that have served at once since the rollout began, up to the desired size. Zero means unknown.
 	PeakSize int `json:"peak_size,omitempty"`
 	// Outage is set while the old and the new droplets both fail. It stays set if the rollout fails for that reason.

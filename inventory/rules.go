@@ -73,6 +73,8 @@ var Checks = schema.Checks{
 	"common_name":   matches(commonNamePattern, `must be a certificate's common name of up to 64 ASCII characters, or "*" for any`),
 	"location":      checkLocation,
 	"request_id":    checkRequestID,
+	"request_path":  checkRequestPath,
+	"percentage":    matches(errorRatePattern, "must be a percentage of at least 1% and below 100%, such as 25% or 2.5%"),
 
 	"method":        matches(methodPattern, "must be an HTTP method in upper case, such as POST"),
 	"header":        checkMatchedHeader,

@@ -28,6 +28,8 @@ type StagedBackend struct {
 	Reverted time.Time `json:"reverted,omitzero"`
 	// Reason is why the change was taken back, in words for people.
 	Reason string `json:"reason,omitempty"`
+	// NewChecks has the paths of the rollout.checks that were added or changed together with the backend.
+	NewChecks []string `json:"new_checks,omitempty"`
 
 	Mod Revision `json:"-"`
 
@@ -79,10 +81,12 @@ func StageBackend(st *State, next *Pool, now time.Time) *StagedBackend {
 	}
 	if known.IsPending() {
 		staged.Former, staged.Node = known.Former, known.Node
+		staged.NewChecks = known.NewChecks
 		if isSameBackend(st.Pools.Get(next.Name).Backend, next.Backend) {
 			return known // nothing that is staged changes
 		}
 	}
+	staged.NewChecks = next.ChecksSetSince(st.Pools.Get(next.Name), staged.NewChecks)
 	if before := st.Pools.Get(next.Name); !isSameEndpoint(before.Backend, next.Backend) && !next.Template.IsEquivalent(&before.Template) {
 		staged.Former = staged.Former.WithEndpoint(next.Backend.Endpoint()) // it is that of the new droplets, on all nodes
 	}

@@ -64,6 +64,7 @@ func (all *violations) checkTCPPool(s *PoolSpec) {
 	user := ownPorts[b.TCPPort]
 	all.check(user == "", "backend.tcp_port", b.TCPPort, "is used by "+user+" on load balancers: choose another")
 	all.check(s.Rollout == nil || s.Rollout.Canary == nil, "rollout.canary", "", fix)
+	all.check(len(s.Rollout.checks()) == 0, "rollout.checks", "", fix)
 	if a := s.Autoscaling; a != nil {
 		all.check(a.RequestsPerSecond == 0, "autoscaling.requests_per_second", a.RequestsPerSecond, fix+"; concurrency counts connections")
 	}
@@ -259,6 +260,7 @@ func (r *RolloutPolicy) Violations() []Violation {
 	all.check(with.MaxSurge.N > 0 || with.MaxUnavailable.N > 0, "max_surge", with.MaxSurge.String(),
 		"blocks all replacements while max_unavailable is also 0: raise one of them")
 	all.checkAfter("healthy_deadline", r.HealthyDeadline, with.HealthyDeadline, "min_healthy_time", with.MinHealthyTime)
+	all.checkDistinctPaths(r.checks())
 	return all
 }
 

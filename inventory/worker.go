@@ -29,6 +29,8 @@ func (all *violations) checkWorker(s *PoolSpec) {
 		isAllowed := f.HasTrait("worker") || reflect.DeepEqual(given.Interface(), implied.Interface())
 		all.check(given.IsZero() || isAllowed, "backend."+f.Name, "", fix)
 	}
+	all.check(len(s.Rollout.checks()) == 0, "rollout.checks", "", fix)
+	all.check(s.maxErrorRateText() == "", "rollout.max_error_rate", s.maxErrorRateText(), fix)
 	if r := s.Rollout; r != nil && r.Canary != nil {
 		all.check(r.Canary.MinRequests == 0, "rollout.canary.min_requests", r.Canary.MinRequests, fix)
 	}

@@ -34,7 +34,7 @@ type filePart struct {
 // compareFile compares pools, limits and ingress of doproxy.yml with the cluster's.
 func compareFile(cfg *config.Config, state *inventory.State) (parts []filePart) {
 	for _, p := range cfg.Pools {
-		parts = append(parts, comparePool(cfg, state.Meta, p, state.Pools.Get(p.Name))...)
+		parts = append(parts, comparePool(cfg, state, p)...)
 	}
 	if settings := state.Settings; cfg.Settings != nil {
 		if settings == nil {
@@ -54,18 +54,18 @@ func compareFile(cfg *config.Config, state *inventory.State) (parts []filePart) 
 	return parts
 }
 
-// comparePool compares a pool of doproxy.yml with the cluster's, which is nil if there is
-// none.
-func comparePool(cfg *config.Config, meta *inventory.Meta, p config.Pool, have *inventory.Pool) []filePart {
+// comparePool compares a pool of doproxy.yml with the cluster's.
+func comparePool(cfg *config.Config, state *inventory.State, p config.Pool) []filePart {
+	have := state.Pools.Get(p.Name)
 	pool := filePart{name: "pool " + p.Name, pool: p.Name, digest: digest(p.PoolSpec), changes: "the cluster has no such pool"}
 	if have == nil {
 		return []filePart{pool}
 	}
-	want := &inventory.Pool{PoolSpec: withStoredContainer(p.PoolSpec, have), Desired: have.Desired}
+	want := &inventory.Pool{PoolSpec: state.WithMaxErrorRate(withStoredContainer(p.PoolSpec, have)), Desired: have.Desired}
 	if p.Name == config.OldPool && cfg.InventoryFile != "" {
 		want.Max = max(want.Max, have.Max) // it was made large enough for the old inventory
 	}
-	pool.changes = api.DescribeChanges(api.PoolChanges(meta, have, want))
+	pool.changes = api.DescribeChanges(api.PoolChanges(state.Meta, have, want))
 	if !p.DesiredSet || p.Autoscaling.ChangesSize() && have.Autoscaling.ChangesSize() { // apply leaves the autoscaler's size
 		return []filePart{pool}
 	}

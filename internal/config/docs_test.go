@@ -127,7 +127,7 @@ var oldKeys = []string{"ssh_key_ids", "userdata_file", "haproxy_cfg_path", "hapr
 func keysOf(t reflect.Type, path string) (keys []string) {
 	for _, f := range schema.Of(t) {
 		at := join(path, f.Name)
-		if t.FieldByIndex(f.Index).Type.Kind() == reflect.Slice && f.IsStruct() {
+		if f.IsList() && f.IsStruct() {
 			at += "[]"
 		}
 		if f.IsStruct() {

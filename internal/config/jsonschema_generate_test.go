@@ -80,7 +80,7 @@ func (w schemaWriter) object(path string, of reflect.Type) keywords {
 
 func (w schemaWriter) field(path string, f *schema.Field, kind reflect.Kind) keywords {
 	switch {
-	case kind == reflect.Slice && f.IsStruct():
+	case f.IsList() && f.IsStruct():
 		return keywords{"type": []string{"array", "null"}, "items": w.object(path+"[]", f.Type)}
 	case kind == reflect.Slice: // a lone scalar is a list of one
 		return keywords{"anyOf": []keywords{{"type": "array", "items": scalarSchema(f)}, scalarSchema(f)}}

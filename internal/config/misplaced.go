@@ -58,8 +58,7 @@ func (s section) children() (all []section) {
 	names, keys := keysIn(s.of)
 	for _, name := range names {
 		k := keys[name]
-		isList := s.of.FieldByIndex(k.Index).Type.Kind() == reflect.Slice
-		if k.IsStruct() && !isList && name != "droplet_options" {
+		if k.IsStruct() && !k.IsList() && name != "droplet_options" {
 			all = append(all, section{join(s.path, name), k.Type})
 		}
 	}

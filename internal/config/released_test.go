@@ -51,7 +51,7 @@ func keyValues(t reflect.Type, path string) (lines []string) {
 	for _, f := range schema.Of(t) {
 		at := join(path, f.Name)
 		if f.IsStruct() {
-			if t.FieldByIndex(f.Index).Type.Kind() == reflect.Slice {
+			if f.IsList() {
 				at += "[]"
 			}
 			lines = append(lines, keyValues(f.Type, at)...)

@@ -199,8 +199,7 @@ func (w *rowWriter) object(path string, of reflect.Type, m protoreflect.MessageD
 				continue
 			}
 		}
-		in := of.FieldByIndex(f.Index)
-		isList := in.Type.Kind() == reflect.Slice
+		isList := f.IsList()
 		effect := cmp.Or(f.Tag.Get("changes"), effect)
 		if f.IsStruct() {
 			if isList {

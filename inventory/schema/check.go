@@ -70,7 +70,11 @@ func (w *walk) object(path string, v reflect.Value) {
 func (w *walk) field(path string, f *Field, v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Pointer:
-		if !v.IsNil() {
+		switch {
+		case v.IsNil():
+		case f.IsList():
+			w.field(path, f, v.Elem())
+		default:
 			w.value(path, f, v.Elem(), true)
 		}
 	case reflect.Slice:

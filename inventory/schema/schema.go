@@ -55,6 +55,7 @@ type Field struct {
 	OneOf []string
 
 	min, max reflect.Value
+	isList   bool
 }
 
 // maxEntries bounds every list that people write, unless its tag has another number.
@@ -86,6 +87,7 @@ func Of(t reflect.Type) []Field {
 func newField(f *reflect.StructField, name string) Field {
 	out := Field{Name: name, Index: f.Index, Type: f.Type, Tag: f.Tag, OneOf: strings.Fields(f.Tag.Get("oneof"))}
 	for out.Type.Kind() == reflect.Pointer || out.Type.Kind() == reflect.Slice {
+		out.isList = out.isList || out.Type.Kind() == reflect.Slice
 		out.Type = out.Type.Elem()
 	}
 	if len(out.OneOf) > 0 && f.Tag.Get("required") == "" && f.Tag.Get("none") == "" {
@@ -195,6 +197,9 @@ func (f *Field) Unset() string {
 	}
 	return fmt.Sprint(reflect.Zero(f.Type).Interface())
 }
+
+// IsList reports whether the field is a slice, or a pointer to one, as in a struct that must stay comparable.
+func (f *Field) IsList() bool { return f.isList }
 
 // IsStruct says that the field has, or its entries have, fields of their own.
 func (f *Field) IsStruct() bool {

@@ -34,6 +34,7 @@ var grantedFields = map[string]string{
 	"autoscaling.schedules": "name cron time_zone duration min max desired",
 	"rollout":               "start max_surge max_unavailable min_healthy_time healthy_deadline weight_ramp",
 	"rollout.canary":        "droplets duration min_requests deadline",
+	"rollout.checks":        "path status",
 	"healing":               "off unhealthy_after powered_off outliers",
 
 	"policy.maintenance_window": "cron duration time_zone",

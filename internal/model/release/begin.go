@@ -164,6 +164,15 @@ func inheritBaseline(st *inventory.State, p *inventory.Pool, now time.Time) inve
 	return b
 }
 
+// newChecks returns the first Rollout.NewChecks. A rollout that replaces an unfinished one takes over the checks that this had set.
+func (s start) newChecks() []string {
+	var pending []string
+	if IsInProgress(s.last) && !s.isRollback() {
+		pending = s.last.NewChecks
+	}
+	return s.next.ChecksSetSince(s.current, pending)
+}
+
 // withEndpoint returns a pending backend change that follows the pool's new endpoint, or nil if none is pending.
 func withEndpoint(staged *inventory.StagedBackend, p *inventory.Pool) *inventory.StagedBackend {
 	if !staged.IsPending() {

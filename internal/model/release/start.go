@@ -42,7 +42,7 @@ func (s start) writes() Writes {
 	r := &inventory.Rollout{
 		Pool: s.next.Name, Generation: begun.Number, Stable: s.stableNumber(), Phase: inventory.RolloutProgressing,
 		Since: s.now, Started: s.now, SkipsGuard: s.intent.SkipsGuard, Baseline: inheritBaseline(s.st, s.current, s.now),
-		PeakSize: s.peakSize(), Mod: s.last.Mod,
+		PeakSize: s.peakSize(), NewChecks: s.newChecks(), Mod: s.last.Mod,
 	}
 	if s.mayBeStale() {
 		r.RecoveredRelease = running.Compare(s.st, s.next).Release()

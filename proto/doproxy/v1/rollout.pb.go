@@ -126,10 +126,17 @@ type RolloutPolicy struct {
 	// Time for a new droplet's weight to rise from 10% to 100%.
 	// Values: 100ms to 1h. Default: 10s.
 	WeightRamp *durationpb.Duration `protobuf:"bytes,6,opt,name=weight_ramp,json=weightRamp,proto3" json:"weight_ramp,omitempty"`
-	// Action for a release that fails most of its requests while the old droplets' requests succeed.
-	// "none" also turns off probes.
+	// Action for a release that fails its checks, or more requests than max_error_rate. "none" also
+	// turns off its probes and checks.
 	// Values: rollback or none. Default: rollback.
 	Guard string `protobuf:"bytes,40,opt,name=guard,proto3" json:"guard,omitempty"`
+	// GET requests that must succeed on the droplets after a change. They replace the probe of a page
+	// that doproxy chooses. Not for workers or TCP pools.
+	Checks []*RolloutCheck `protobuf:"bytes,41,rep,name=checks,proto3" json:"checks,omitempty"`
+	// Percentage of requests, or of a TCP pool's connections, that a change may fail: at least 1% and
+	// below 100%. A new pool gets 25%, and the stored value stays if this is omitted. Not for workers.
+	// Default: 60%.
+	MaxErrorRate string `protobuf:"bytes,42,opt,name=max_error_rate,json=maxErrorRate,proto3" json:"max_error_rate,omitempty"`
 	// How long replaced droplets are kept, so that a rollback needs no boot. 0s deletes them immediately.
 	// Values: 0s to 24h. Default: 10m with a container, otherwise 0s.
 	KeepPrevious *durationpb.Duration `protobuf:"bytes,20,opt,name=keep_previous,json=keepPrevious,proto3" json:"keep_previous,omitempty"`
@@ -218,6 +225,20 @@ func (x *RolloutPolicy) GetGuard() string {
 	return ""
 }
 
+func (x *RolloutPolicy) GetChecks() []*RolloutCheck {
+	if x != nil {
+		return x.Checks
+	}
+	return nil
+}
+
+func (x *RolloutPolicy) GetMaxErrorRate() string {
+	if x != nil {
+		return x.MaxErrorRate
+	}
+	return ""
+}
+
 func (x *RolloutPolicy) GetKeepPrevious() *durationpb.Duration {
 	if x != nil {
 		return x.KeepPrevious
@@ -230,6 +251,62 @@ func (x *RolloutPolicy) GetCanary() *Canary {
 		return x.Canary
 	}
 	return nil
+}
+
+// A request that must succeed after a change.
+type RolloutCheck struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Path as a client requests it, with an optional query, such as /api/orders?limit=1.
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// Status codes that pass, such as 200-299 or 200,401. Other redirects are followed.
+	// Default: 200-299.
+	Status        string `protobuf:"bytes,2,opt,name=status,proto3" json:"status,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RolloutCheck) Reset() {
+	*x = RolloutCheck{}
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RolloutCheck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RolloutCheck) ProtoMessage() {}
+
+func (x *RolloutCheck) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RolloutCheck.ProtoReflect.Descriptor instead.
+func (*RolloutCheck) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *RolloutCheck) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *RolloutCheck) GetStatus() string {
+	if x != nil {
+		return x.Status
+	}
+	return ""
 }
 
 // Canary release settings. New droplets are compared with old ones over the same period.
@@ -253,7 +330,7 @@ type Canary struct {
 
 func (x *Canary) Reset() {
 	*x = Canary{}
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[2]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -265,7 +342,7 @@ func (x *Canary) String() string {
 func (*Canary) ProtoMessage() {}
 
 func (x *Canary) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[2]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -278,7 +355,7 @@ func (x *Canary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Canary.ProtoReflect.Descriptor instead.
 func (*Canary) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{2}
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Canary) GetDroplets() string {
@@ -380,7 +457,7 @@ type Rollout struct {
 
 func (x *Rollout) Reset() {
 	*x = Rollout{}
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[3]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -392,7 +469,7 @@ func (x *Rollout) String() string {
 func (*Rollout) ProtoMessage() {}
 
 func (x *Rollout) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[3]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -405,7 +482,7 @@ func (x *Rollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rollout.ProtoReflect.Descriptor instead.
 func (*Rollout) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{3}
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Rollout) GetName() string {
@@ -612,7 +689,7 @@ type StartFailure struct {
 
 func (x *StartFailure) Reset() {
 	*x = StartFailure{}
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[4]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -624,7 +701,7 @@ func (x *StartFailure) String() string {
 func (*StartFailure) ProtoMessage() {}
 
 func (x *StartFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[4]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -637,7 +714,7 @@ func (x *StartFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartFailure.ProtoReflect.Descriptor instead.
 func (*StartFailure) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{4}
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *StartFailure) GetMessage() string {
@@ -677,7 +754,7 @@ type RolloutPause struct {
 
 func (x *RolloutPause) Reset() {
 	*x = RolloutPause{}
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[5]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -689,7 +766,7 @@ func (x *RolloutPause) String() string {
 func (*RolloutPause) ProtoMessage() {}
 
 func (x *RolloutPause) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[5]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -702,7 +779,7 @@ func (x *RolloutPause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutPause.ProtoReflect.Descriptor instead.
 func (*RolloutPause) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{5}
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *RolloutPause) GetStartTime() *timestamppb.Timestamp {
@@ -770,7 +847,7 @@ type Generation struct {
 
 func (x *Generation) Reset() {
 	*x = Generation{}
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[6]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -782,7 +859,7 @@ func (x *Generation) String() string {
 func (*Generation) ProtoMessage() {}
 
 func (x *Generation) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[6]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -795,7 +872,7 @@ func (x *Generation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Generation.ProtoReflect.Descriptor instead.
 func (*Generation) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{6}
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Generation) GetName() string {
@@ -920,7 +997,7 @@ type CanaryAnalysis struct {
 
 func (x *CanaryAnalysis) Reset() {
 	*x = CanaryAnalysis{}
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[7]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -932,7 +1009,7 @@ func (x *CanaryAnalysis) String() string {
 func (*CanaryAnalysis) ProtoMessage() {}
 
 func (x *CanaryAnalysis) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[7]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -945,7 +1022,7 @@ func (x *CanaryAnalysis) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CanaryAnalysis.ProtoReflect.Descriptor instead.
 func (*CanaryAnalysis) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{7}
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CanaryAnalysis) GetTime() *timestamppb.Timestamp {
@@ -997,7 +1074,7 @@ type CanaryMeasure struct {
 
 func (x *CanaryMeasure) Reset() {
 	*x = CanaryMeasure{}
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[8]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1009,7 +1086,7 @@ func (x *CanaryMeasure) String() string {
 func (*CanaryMeasure) ProtoMessage() {}
 
 func (x *CanaryMeasure) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[8]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1022,7 +1099,7 @@ func (x *CanaryMeasure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CanaryMeasure.ProtoReflect.Descriptor instead.
 func (*CanaryMeasure) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{8}
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CanaryMeasure) GetName() string {
@@ -1094,7 +1171,7 @@ type RolloutForecast struct {
 
 func (x *RolloutForecast) Reset() {
 	*x = RolloutForecast{}
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[9]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1106,7 +1183,7 @@ func (x *RolloutForecast) String() string {
 func (*RolloutForecast) ProtoMessage() {}
 
 func (x *RolloutForecast) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[9]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1119,7 +1196,7 @@ func (x *RolloutForecast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutForecast.ProtoReflect.Descriptor instead.
 func (*RolloutForecast) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{9}
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RolloutForecast) GetGeneration() int64 {
@@ -1194,7 +1271,7 @@ type GuardResult struct {
 
 func (x *GuardResult) Reset() {
 	*x = GuardResult{}
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[10]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1206,7 +1283,7 @@ func (x *GuardResult) String() string {
 func (*GuardResult) ProtoMessage() {}
 
 func (x *GuardResult) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[10]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1219,7 +1296,7 @@ func (x *GuardResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardResult.ProtoReflect.Descriptor instead.
 func (*GuardResult) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{10}
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *GuardResult) GetVerdict() string {
@@ -1254,7 +1331,7 @@ const file_doproxy_v1_rollout_proto_rawDesc = "" +
 	"\x0funhealthy_after\x18\x02 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\x0eunhealthyAfter\x12$\n" +
 	"\vpowered_off\x18\x03 \x01(\tB\x03\xe0A\x01R\n" +
 	"poweredOff\x12\x1f\n" +
-	"\boutliers\x18\x04 \x01(\tB\x03\xe0A\x01R\boutliers\"\xe1\x03\n" +
+	"\boutliers\x18\x04 \x01(\tB\x03\xe0A\x01R\boutliers\"\xc3\x04\n" +
 	"\rRolloutPolicy\x12\x19\n" +
 	"\x05start\x18\x01 \x01(\tB\x03\xe0A\x01R\x05start\x12 \n" +
 	"\tmax_surge\x18\x02 \x01(\tB\x03\xe0A\x01R\bmaxSurge\x12,\n" +
@@ -1263,9 +1340,14 @@ const file_doproxy_v1_rollout_proto_rawDesc = "" +
 	"\x10healthy_deadline\x18\x05 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\x0fhealthyDeadline\x12?\n" +
 	"\vweight_ramp\x18\x06 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\n" +
 	"weightRamp\x12\x19\n" +
-	"\x05guard\x18( \x01(\tB\x03\xe0A\x01R\x05guard\x12C\n" +
+	"\x05guard\x18( \x01(\tB\x03\xe0A\x01R\x05guard\x125\n" +
+	"\x06checks\x18) \x03(\v2\x18.doproxy.v1.RolloutCheckB\x03\xe0A\x01R\x06checks\x12)\n" +
+	"\x0emax_error_rate\x18* \x01(\tB\x03\xe0A\x01R\fmaxErrorRate\x12C\n" +
 	"\rkeep_previous\x18\x14 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\fkeepPrevious\x12/\n" +
-	"\x06canary\x18\a \x01(\v2\x12.doproxy.v1.CanaryB\x03\xe0A\x01R\x06canary\"\xc9\x01\n" +
+	"\x06canary\x18\a \x01(\v2\x12.doproxy.v1.CanaryB\x03\xe0A\x01R\x06canary\"D\n" +
+	"\fRolloutCheck\x12\x17\n" +
+	"\x04path\x18\x01 \x01(\tB\x03\xe0A\x02R\x04path\x12\x1b\n" +
+	"\x06status\x18\x02 \x01(\tB\x03\xe0A\x01R\x06status\"\xc9\x01\n" +
 	"\x06Canary\x12\x1f\n" +
 	"\bdroplets\x18\x01 \x01(\tB\x03\xe0A\x01R\bdroplets\x12:\n" +
 	"\bduration\x18\x02 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\bduration\x12&\n" +
@@ -1384,52 +1466,54 @@ func file_doproxy_v1_rollout_proto_rawDescGZIP() []byte {
 	return file_doproxy_v1_rollout_proto_rawDescData
 }
 
-var file_doproxy_v1_rollout_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_doproxy_v1_rollout_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_doproxy_v1_rollout_proto_goTypes = []any{
 	(*Healing)(nil),               // 0: doproxy.v1.Healing
 	(*RolloutPolicy)(nil),         // 1: doproxy.v1.RolloutPolicy
-	(*Canary)(nil),                // 2: doproxy.v1.Canary
-	(*Rollout)(nil),               // 3: doproxy.v1.Rollout
-	(*StartFailure)(nil),          // 4: doproxy.v1.StartFailure
-	(*RolloutPause)(nil),          // 5: doproxy.v1.RolloutPause
-	(*Generation)(nil),            // 6: doproxy.v1.Generation
-	(*CanaryAnalysis)(nil),        // 7: doproxy.v1.CanaryAnalysis
-	(*CanaryMeasure)(nil),         // 8: doproxy.v1.CanaryMeasure
-	(*RolloutForecast)(nil),       // 9: doproxy.v1.RolloutForecast
-	(*GuardResult)(nil),           // 10: doproxy.v1.GuardResult
-	(*durationpb.Duration)(nil),   // 11: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 12: google.protobuf.Timestamp
+	(*RolloutCheck)(nil),          // 2: doproxy.v1.RolloutCheck
+	(*Canary)(nil),                // 3: doproxy.v1.Canary
+	(*Rollout)(nil),               // 4: doproxy.v1.Rollout
+	(*StartFailure)(nil),          // 5: doproxy.v1.StartFailure
+	(*RolloutPause)(nil),          // 6: doproxy.v1.RolloutPause
+	(*Generation)(nil),            // 7: doproxy.v1.Generation
+	(*CanaryAnalysis)(nil),        // 8: doproxy.v1.CanaryAnalysis
+	(*CanaryMeasure)(nil),         // 9: doproxy.v1.CanaryMeasure
+	(*RolloutForecast)(nil),       // 10: doproxy.v1.RolloutForecast
+	(*GuardResult)(nil),           // 11: doproxy.v1.GuardResult
+	(*durationpb.Duration)(nil),   // 12: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 13: google.protobuf.Timestamp
 }
 var file_doproxy_v1_rollout_proto_depIdxs = []int32{
-	11, // 0: doproxy.v1.Healing.unhealthy_after:type_name -> google.protobuf.Duration
-	11, // 1: doproxy.v1.RolloutPolicy.min_healthy_time:type_name -> google.protobuf.Duration
-	11, // 2: doproxy.v1.RolloutPolicy.healthy_deadline:type_name -> google.protobuf.Duration
-	11, // 3: doproxy.v1.RolloutPolicy.weight_ramp:type_name -> google.protobuf.Duration
-	11, // 4: doproxy.v1.RolloutPolicy.keep_previous:type_name -> google.protobuf.Duration
-	2,  // 5: doproxy.v1.RolloutPolicy.canary:type_name -> doproxy.v1.Canary
-	11, // 6: doproxy.v1.Canary.duration:type_name -> google.protobuf.Duration
-	11, // 7: doproxy.v1.Canary.deadline:type_name -> google.protobuf.Duration
-	12, // 8: doproxy.v1.Rollout.phase_time:type_name -> google.protobuf.Timestamp
-	12, // 9: doproxy.v1.Rollout.start_time:type_name -> google.protobuf.Timestamp
-	12, // 10: doproxy.v1.Rollout.progress_time:type_name -> google.protobuf.Timestamp
-	12, // 11: doproxy.v1.Rollout.stall_time:type_name -> google.protobuf.Timestamp
-	5,  // 12: doproxy.v1.Rollout.pause:type_name -> doproxy.v1.RolloutPause
-	7,  // 13: doproxy.v1.Rollout.analysis:type_name -> doproxy.v1.CanaryAnalysis
-	10, // 14: doproxy.v1.Rollout.guard:type_name -> doproxy.v1.GuardResult
-	4,  // 15: doproxy.v1.Rollout.start_failure:type_name -> doproxy.v1.StartFailure
-	12, // 16: doproxy.v1.RolloutPause.start_time:type_name -> google.protobuf.Timestamp
-	12, // 17: doproxy.v1.Generation.create_time:type_name -> google.protobuf.Timestamp
-	12, // 18: doproxy.v1.Generation.complete_time:type_name -> google.protobuf.Timestamp
-	12, // 19: doproxy.v1.Generation.end_time:type_name -> google.protobuf.Timestamp
-	7,  // 20: doproxy.v1.Generation.analysis:type_name -> doproxy.v1.CanaryAnalysis
-	12, // 21: doproxy.v1.CanaryAnalysis.time:type_name -> google.protobuf.Timestamp
-	12, // 22: doproxy.v1.CanaryAnalysis.start_time:type_name -> google.protobuf.Timestamp
-	8,  // 23: doproxy.v1.CanaryAnalysis.measures:type_name -> doproxy.v1.CanaryMeasure
-	24, // [24:24] is the sub-list for method output_type
-	24, // [24:24] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	12, // 0: doproxy.v1.Healing.unhealthy_after:type_name -> google.protobuf.Duration
+	12, // 1: doproxy.v1.RolloutPolicy.min_healthy_time:type_name -> google.protobuf.Duration
+	12, // 2: doproxy.v1.RolloutPolicy.healthy_deadline:type_name -> google.protobuf.Duration
+	12, // 3: doproxy.v1.RolloutPolicy.weight_ramp:type_name -> google.protobuf.Duration
+	2,  // 4: doproxy.v1.RolloutPolicy.checks:type_name -> doproxy.v1.RolloutCheck
+	12, // 5: doproxy.v1.RolloutPolicy.keep_previous:type_name -> google.protobuf.Duration
+	3,  // 6: doproxy.v1.RolloutPolicy.canary:type_name -> doproxy.v1.Canary
+	12, // 7: doproxy.v1.Canary.duration:type_name -> google.protobuf.Duration
+	12, // 8: doproxy.v1.Canary.deadline:type_name -> google.protobuf.Duration
+	13, // 9: doproxy.v1.Rollout.phase_time:type_name -> google.protobuf.Timestamp
+	13, // 10: doproxy.v1.Rollout.start_time:type_name -> google.protobuf.Timestamp
+	13, // 11: doproxy.v1.Rollout.progress_time:type_name -> google.protobuf.Timestamp
+	13, // 12: doproxy.v1.Rollout.stall_time:type_name -> google.protobuf.Timestamp
+	6,  // 13: doproxy.v1.Rollout.pause:type_name -> doproxy.v1.RolloutPause
+	8,  // 14: doproxy.v1.Rollout.analysis:type_name -> doproxy.v1.CanaryAnalysis
+	11, // 15: doproxy.v1.Rollout.guard:type_name -> doproxy.v1.GuardResult
+	5,  // 16: doproxy.v1.Rollout.start_failure:type_name -> doproxy.v1.StartFailure
+	13, // 17: doproxy.v1.RolloutPause.start_time:type_name -> google.protobuf.Timestamp
+	13, // 18: doproxy.v1.Generation.create_time:type_name -> google.protobuf.Timestamp
+	13, // 19: doproxy.v1.Generation.complete_time:type_name -> google.protobuf.Timestamp
+	13, // 20: doproxy.v1.Generation.end_time:type_name -> google.protobuf.Timestamp
+	8,  // 21: doproxy.v1.Generation.analysis:type_name -> doproxy.v1.CanaryAnalysis
+	13, // 22: doproxy.v1.CanaryAnalysis.time:type_name -> google.protobuf.Timestamp
+	13, // 23: doproxy.v1.CanaryAnalysis.start_time:type_name -> google.protobuf.Timestamp
+	9,  // 24: doproxy.v1.CanaryAnalysis.measures:type_name -> doproxy.v1.CanaryMeasure
+	25, // [25:25] is the sub-list for method output_type
+	25, // [25:25] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_doproxy_v1_rollout_proto_init() }
@@ -1437,14 +1521,14 @@ func file_doproxy_v1_rollout_proto_init() {
 	if File_doproxy_v1_rollout_proto != nil {
 		return
 	}
-	file_doproxy_v1_rollout_proto_msgTypes[3].OneofWrappers = []any{}
+	file_doproxy_v1_rollout_proto_msgTypes[4].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_doproxy_v1_rollout_proto_rawDesc), len(file_doproxy_v1_rollout_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

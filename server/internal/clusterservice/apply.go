@@ -271,7 +271,11 @@ func (s *Service) planPool(ctx context.Context, st *inventory.State, w *edit.Poo
 	}
 	next, err := s.Editor.PlanPool(ctx, st, w, tx)
 	if err == nil && before != nil {
-		err = identity.CheckPoolChange(&before.PoolSpec, &next.PoolSpec)
+		allowed := before.PoolSpec
+		if w.Deploy == nil && !w.IsRestore() { // a rebuilt pool gets the default, which is not the caller's change
+			allowed = st.WithMaxErrorRate(allowed)
+		}
+		err = identity.CheckPoolChange(&allowed, &next.PoolSpec)
 	}
 	return next, err
 }
