@@ -26,6 +26,9 @@ const (
 	maxRequestTime = 2*verdict.MaxProbeSilence + maxProbeStream
 )
 
+// errNoResponse is the failure of a request that timed out before its response began.
+var errNoResponse = errors.New("no response")
+
 // localProxyHeaders are the PROXY protocol headers of a connection that has no client behind it, by version.
 var localProxyHeaders = map[string]string{"v1": "PROXY UNKNOWN\r\n", "v2": "\r\n\r\n\x00\r\nQUIT\n\x20\x00\x00\x00"}
 
@@ -46,6 +49,8 @@ type Prober struct {
 //
 // It follows a few redirects, one after the other and always on the same droplet: only to the host that it requested or one that the pool
 // lists by name, and only if HAProxy would forward that URL to the pool. A redirect that it does not follow is a success.
+//
+// If the pool has rollout.checks, it requests those instead, one after the other, and its failure is a verdict.FailedChecks.
 func (p Prober) Probe(ctx context.Context, state *inventory.State, d *inventory.Droplet) (isKnown bool, failure error) {
 	pool := state.Pools.Get(d.Pool)
 	if pool == nil || pool.Backend.TCPPort != 0 || pool.Backend.Maintenance != nil && pool.Backend.Maintenance.Enabled {
@@ -59,17 +64,32 @@ func (p Prober) Probe(ctx context.Context, state *inventory.State, d *inventory.
 		return false, nil
 	}
 	s := &b.Servers[0]
+	address := netip.AddrPortFrom(s.Address, s.Port)
+	backend := b.For(s)
+
+	if len(pool.RolloutChecks()) > 0 {
+		return p.runChecks(ctx, state, pool, address, &backend)
+	}
 	first, ok := p.chooseRequest(state, pool)
 	if !ok {
 		return false, nil
 	}
-
-	backend := b.For(s)
-	err := p.visit(ctx, newRedirectChain(&first, pool, p.Base.Binds), netip.AddrPortFrom(s.Address, s.Port), &backend)
+	err := p.visit(ctx, newRedirectChain(&first, pool, p.Base.Binds), address, &backend)
 	if err != nil && ctx.Err() != nil {
 		return false, nil
 	}
 	return true, err
+}
+
+// judgeStatus returns the failure that a status means for a page that doproxy chose.
+func (p Prober) judgeStatus(status int) error {
+	switch {
+	case status >= http.StatusInternalServerError:
+		return fmt.Errorf("status %d", status)
+	case status >= http.StatusBadRequest && p.ReportsClientErrors:
+		return verdict.ClientError(status)
+	}
+	return nil
 }
 
 // visit sends the requests of a chain to one address. It follows no redirect whose request could end after verdict.MaxProbeTime.
@@ -78,7 +98,7 @@ func (p Prober) visit(ctx context.Context, chain *redirectChain, address netip.A
 	first := &chain.first.probeRequest
 	for request := first; ; {
 		var next *probeRequest
-		response, err := p.send(ctx, request, address, b)
+		response, err := p.send(ctx, request, address, b, p.judgeStatus)
 		if err == nil {
 			next, err = chain.next(request, response)
 		}
@@ -109,8 +129,9 @@ type probeResponse struct {
 	header http.Header
 }
 
-// send makes one request on a connection of its own, and reads its response.
-func (p Prober) send(ctx context.Context, request *probeRequest, address netip.AddrPort, b *haproxy.Backend) (*probeResponse, error) {
+// send makes one request on a connection of its own, and reads its response unless judge rejects the status.
+func (p Prober) send(ctx context.Context, request *probeRequest, address netip.AddrPort, b *haproxy.Backend, judge func(status int) error,
+) (*probeResponse, error) {
 	if p.Dial == nil {
 		p.Dial = new(net.Dialer).DialContext
 	}
@@ -119,34 +140,35 @@ func (p Prober) send(ctx context.Context, request *probeRequest, address netip.A
 	timeout := min(cmp.Or(request.outcome.Timeout.Value, b.TimeoutServer, p.Base.Timeouts.WithDefaults().Server), verdict.MaxProbeSilence)
 	silence := time.AfterFunc(timeout, cancel)
 	defer silence.Stop()
+	explain := func(err error) error {
+		if ctx.Err() != nil {
+			return fmt.Errorf("%w within %s", errNoResponse, timeout)
+		}
+		return err
+	}
+
 	conn, err := p.Dial(ctx, "tcp", address.String())
 	if err != nil {
-		return nil, err
+		return nil, explain(err)
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	if header := localProxyHeaders[b.Options.ProxyProtocol]; header != "" {
 		if _, err := io.WriteString(conn, header); err != nil {
-			return nil, err
+			return nil, explain(err)
 		}
 	}
 	transport, err := transportOver(ctx, conn, b.TLS, b.HTTP2)
 	if err != nil {
-		return nil, err
+		return nil, explain(err)
 	}
 	response, err := transport.RoundTrip(request.forwarded().WithContext(ctx))
 	if err != nil {
-		if ctx.Err() != nil {
-			return nil, fmt.Errorf("no response within %s", timeout)
-		}
-		return nil, err
+		return nil, explain(err)
 	}
 	defer response.Body.Close()
-	if response.StatusCode >= http.StatusInternalServerError {
-		return nil, fmt.Errorf("status %d", response.StatusCode)
-	}
-	if response.StatusCode >= http.StatusBadRequest && p.ReportsClientErrors {
-		return nil, verdict.ClientError(response.StatusCode)
+	if err := judge(response.StatusCode); err != nil {
+		return nil, err
 	}
 
 	head := &probeResponse{response.StatusCode, response.Header}

@@ -26,12 +26,14 @@ import (
 // visitedSite is a cluster in which pool web has a.test, and one droplet with some pages.
 type visitedSite struct {
 	backend inventory.Backend
+	checks  []inventory.RolloutCheck
 	others  []inventory.PoolSpec
 	ingress inventory.Ingress
 	// certified is a host whose certificate is served.
 	certified string
 	binds     []haproxy.Bind
 	// pages has a status, a Location and a Set-Cookie, divided by "|", for requests in the form of want. All others get 500.
+	// The status "hang" sends nothing, and "stall" only the header.
 	pages map[string]string
 	delay time.Duration
 
@@ -49,6 +51,7 @@ func (s *visitedSite) probe(t *testing.T) (requests []string, failure error) {
 	}
 	web := &inventory.Pool{PoolSpec: inventory.PoolSpec{Name: "web", Backend: s.backend}}
 	web.Backend.Port = 8080
+	web.Rollout = &inventory.RolloutPolicy{Checks: &s.checks}
 	if len(s.backend.Hosts)+len(s.backend.Routes) == 0 && !s.backend.TargetOnly {
 		web.Backend.Hosts = []string{"a.test"}
 	}
@@ -70,7 +73,13 @@ func (s *visitedSite) probe(t *testing.T) (requests []string, failure error) {
 
 		time.Sleep(s.delay)
 		page := strings.Split(cmp.Or(s.pages[request], "500")+"||", "|")
-		fmt.Fprintf(conn, "HTTP/1.1 %s X\r\nLocation: %s\r\nSet-Cookie: %s\r\nContent-Length: 0\r\n\r\n", page[0], page[1], page[2])
+		switch page[0] {
+		case "hang":
+		case "stall":
+			io.WriteString(conn, "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n")
+		default:
+			fmt.Fprintf(conn, "HTTP/1.1 %s X\r\nLocation: %s\r\nSet-Cookie: %s\r\nContent-Length: 0\r\n\r\n", page[0], page[1], page[2])
+		}
 		io.Copy(io.Discard, conn)
 	}
 	p := Prober{Base: haproxy.Config{Binds: s.binds}, ReportsClientErrors: true}

@@ -48,11 +48,16 @@ func (p Prober) chooseRequest(state *inventory.State, pool *inventory.Pool) (fir
 		return probe, true
 	}
 
+	return p.findRequest(isolate(state, pool))
+}
+
+// isolate returns a state with only a copy of one pool, which gets requests even if the pool is only a target.
+func isolate(state *inventory.State, pool *inventory.Pool) (*inventory.State, *inventory.Pool) {
 	only := *pool
 	only.Backend.TargetOnly = false
 	alone := &inventory.State{Settings: state.Settings}
 	alone.Pools.Set(only.Name, &only)
-	return p.findRequest(alone, &only)
+	return alone, &only
 }
 
 // findRequest returns the first of some usual requests that the load balancer would neither respond to nor deny.

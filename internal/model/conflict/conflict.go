@@ -66,6 +66,7 @@ func FindAfter(current, st *inventory.State) []Conflict {
 		f.checkHeaderReserve(p)
 	}
 	f.checkRules()
+	f.checkRolloutChecks(names)
 	f.checkRedirectLoops()
 	f.checkMatcherCount(names)
 	return f.found
