@@ -76,6 +76,12 @@ func TestGenerationsSurviveReloads(t *testing.T) {
 	if a, b := sample.Generations[1].ResponseTimes.Quantile(0.5), sample.Generations[2].ResponseTimes.Quantile(0.1); b < 35*time.Millisecond || a > b {
 		t.Errorf("half of the stable droplets' answers took up to %s, a tenth of the canary's up to %s, which adds 40ms to each", a, b)
 	}
+	if got := sample.Generations[2].FailingPaths; len(got) != 1 || got["/"] == 0 {
+		t.Errorf("the canary's failing paths are %v, want only /", got)
+	}
+	if got := sample.Generations[1].FailingPaths; len(got) > 0 {
+		t.Errorf("the stable droplets' failing paths are %v, want none", got)
+	}
 	time.Sleep(3 * r.options.StatsInterval)
 	if later := total(r.sync.Sample().Pools["web"]); later.Requests != old+now || later.ResponseTimes.Count() != old+succeeded {
 		t.Errorf("%d requests were counted, and later %+v", old+now, later)

@@ -363,6 +363,8 @@ type ErrorRate struct {
 	LatestFailures int64 `json:"latest_failures,omitempty"`
 	// IsUnconfirmed means that the pool was failing, and no request has shown its recovery since.
 	IsUnconfirmed bool `json:"unconfirmed,omitempty"`
+	// Paths are the few that have failed most often lately, masked as in FailingPaths. Spaces separate them, so that rates stay comparable.
+	Paths string `json:"paths,omitempty"`
 }
 
 // Health of a droplet as this node sees it: that of its report, or up for a

@@ -303,4 +303,10 @@ type GenerationSample struct {
 	Redundant int64 `json:"redundant,omitempty"`
 	// ResponseTimes are of responses below 500; older nodes include the others. When HAProxy is busy they are of a share of them.
 	ResponseTimes ResponseTimes `json:"response_times,omitempty"`
+	// FailingPaths are those of the logged failures. Older nodes omit them.
+	FailingPaths FailingPaths `json:"failing_paths,omitempty"`
 }
+
+// FailingPaths estimates the failed requests of the few paths that have the most. A path has no query, and "*" for each segment that may
+// be an ID or a secret.
+type FailingPaths map[string]int64

@@ -65,6 +65,7 @@ type Collector struct {
 	cursor    accesslog.Cursor
 	state     *inventory.State
 	outcomes  outcomes
+	paths     failingPaths
 	responses verdict.ResponseHistory
 	reported  map[string]inventory.ErrorRate
 	failing   []string
@@ -80,7 +81,7 @@ type Collector struct {
 // New returns a Collector that measures while it runs.
 func New(o Options) *Collector {
 	return &Collector{
-		o: o, history: history{dir: o.Dir, logger: o.Logger}, totals: Table{},
+		o: o, history: history{dir: o.Dir, logger: o.Logger}, totals: Table{}, paths: failingPaths{},
 		sampler: sampler{haproxy: o.HAProxy, oneIn: map[string]int{}, followed: map[string]time.Time{}},
 	}
 }
@@ -121,7 +122,8 @@ func (c *Collector) collect(ctx context.Context, sample haproxy.Sample) {
 	hasTraffic := len(p.Pools) > 0 || rejected > 0
 	if hadTraffic || hasTraffic || c.sampler.needsAdjustment() {
 		entries := c.readLog(ctx)
-		c.countHung(entries, last, sample.Traffic, state)
+		hung := c.countHung(entries, last, sample.Traffic, state)
+		c.paths.add(entries, hung, state, time.Now())
 		if err := c.sampler.adjust(ctx, p, state, c.cursor); err != nil {
 			c.o.Logger.Debug("cannot adjust log sampling", "error", err)
 		}

@@ -84,7 +84,10 @@ func (c *Collector) errorRates(state *inventory.State, now time.Time) map[string
 			}
 			rate.LatestRequests, rate.LatestFailures = 0, 0
 		}
-		if last := c.reported[pool]; isSimilar(rate, last) {
+		if isElevated(rate) { // a request that hung counts one period after it is logged
+			rate.Paths = c.paths.since(pool, verdict.Health.Judge(w.all, now).Start.Add(-2*minPeriod))
+		}
+		if last := c.reported[pool]; isSimilar(rate, last) && hasMainPath(last, rate) {
 			rate = last
 		}
 		rates[pool] = rate

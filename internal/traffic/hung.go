@@ -15,8 +15,8 @@ import (
 )
 
 // countHung finds the abandoned requests that are failures among the log entries between two samples. It adds them to HAProxy's
-// counters, from which alerts, rollouts and shifts all get their failures.
-func (c *Collector) countHung(entries []accesslog.Entry, last, now *haproxy.Traffic, state *inventory.State) {
+// counters, from which alerts, rollouts and shifts all get their failures, and returns them.
+func (c *Collector) countHung(entries []accesslog.Entry, last, now *haproxy.Traffic, state *inventory.State) []accesslog.Entry {
 	site := sync.OnceValue(func() *treatment.Site { return treatment.NewSite(state) })
 	hung := c.responses.FindHung(entries, verdict.Period{
 		Successes: func(pool, server string) int64 {
@@ -34,8 +34,11 @@ func (c *Collector) countHung(entries []accesslog.Entry, last, now *haproxy.Traf
 	for i := range hung {
 		e := &hung[i] // it shares memory with the whole log
 		c.outcomes.expectAbandoned(strings.Clone(e.Pool))
-		c.o.HAProxy.CountHung(haproxy.HungRequest{Pool: strings.Clone(e.Pool), Server: strings.Clone(e.Server), Split: strings.Clone(e.Split)})
+		c.o.HAProxy.CountHung(haproxy.HungRequest{
+			Pool: strings.Clone(e.Pool), Server: strings.Clone(e.Server), Split: strings.Clone(e.Split), Path: strings.Clone(e.Path),
+		})
 	}
+	return hung
 }
 
 // hasOwnTimeout reports whether a rule for a part of the pool lets a logged request wait longer than its client did.

@@ -107,6 +107,7 @@ func (d *driver) takeSample() {
 		counts, times := d.haproxy.workerCounts()
 		d.counters.Update(map[int]*haproxy.WorkerCounts{1: counts})
 		sample.Pools = d.counters.Pools(now, pools, nil)
+		d.counters.AddFailingPaths(d.haproxy.takeFailingPaths())
 		d.counters.AddGenerations(sample.Pools, &d.wanted, times)
 	}
 	sample.Sessions = 0

@@ -40,6 +40,8 @@ type HAProxy struct {
 	stopped bool
 	delay   time.Duration   // of changes
 	log     strings.Builder // see logRequest
+	// failingPaths are those of the logged failures since the last sample, by backend/server.
+	failingPaths map[string]inventory.FailingPaths
 
 	clientAddress string // see SetClientAddress
 

@@ -11,6 +11,8 @@ import (
 
 	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/haproxy/runtime"
+	"github.com/doproxy/doproxy/internal/model/verdict"
+	"github.com/doproxy/doproxy/inventory"
 )
 
 // logSize is how many bytes of its log HAProxy keeps at least.
@@ -61,6 +63,12 @@ func (h *HAProxy) logRequest(pool, server, path string, took time.Duration, err 
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if status >= http.StatusInternalServerError {
+		if h.failingPaths == nil {
+			h.failingPaths = map[string]inventory.FailingPaths{}
+		}
+		h.failingPaths[pool+"/"+server] = verdict.CountPath(h.failingPaths[pool+"/"+server], path)
+	}
 	if log := h.log.String(); len(log) > 2*logSize {
 		_, kept, _ := strings.Cut(log[logSize:], "\n")
 		h.log.Reset()
@@ -72,6 +80,14 @@ func (h *HAProxy) logRequest(pool, server, path string, took time.Duration, err 
 			`0/0/0/%d/%d %d 100 - - %s-- 1/1/0/0/0 0/0 "GET %s HTTP/1.1"`+"\n",
 		time.Now().Format(time.RFC3339Nano), pool, cmp.Or(h.clientAddress, "198.51.100.7"), uint16(h.turn),
 		pool, server, latency, took.Milliseconds(), status, terminationOf(err), path)
+}
+
+func (h *HAProxy) takeFailingPaths() map[string]inventory.FailingPaths {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	paths := h.failingPaths
+	h.failingPaths = nil
+	return paths
 }
 
 // countTraffic updates the traffic counters of a sample while HAProxy runs. d.mu is held.

@@ -357,6 +357,7 @@ func (w *reconciler) count(a *roundResult) {
 		var times stats.ServerTimes
 		if s.responses != nil {
 			times = s.responses.Take(func(pid int) bool { _, isLeft := workers[pid]; return isLeft })
+			s.counters.AddFailingPaths(s.responses.TakePaths())
 			s.responses.AddSplits(s.last.Pools, w.desired)
 		}
 		s.counters.AddGenerations(s.last.Pools, w.desired, times)

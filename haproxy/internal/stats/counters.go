@@ -40,6 +40,7 @@ type Counters struct {
 
 	histories   map[string]*poolHistory      // see Pools
 	generations map[string]*generationTotals // see countGenerations
+	paths       serverPaths                  // not in generations yet
 	history     []pastTotals                 // see Servers
 }
 

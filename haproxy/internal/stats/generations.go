@@ -5,6 +5,7 @@ import (
 
 	"github.com/doproxy/doproxy/haproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -27,6 +28,8 @@ func (c *Counters) AddGenerations(
 	pools map[string]inventory.PoolSample, cfg *config.Config, times map[string]map[string]inventory.ResponseTimes,
 ) {
 	before := c.generations
+	paths := c.paths
+	c.paths = nil
 	c.generations = make(map[string]*generationTotals, len(cfg.Canaries))
 	for _, name := range cfg.Canaries {
 		sample, isCounted := pools[name]
@@ -39,13 +42,15 @@ func (c *Counters) AddGenerations(
 			g = &generationTotals{map[int64]inventory.GenerationSample{}, map[string]generationServer{}}
 		}
 		c.generations[name] = g
-		g.update(backend, c.servers, times[name])
+		g.update(backend, c.servers, times[name], paths)
 		sample.Generations = maps.Clone(g.sums)
 		pools[name] = sample
 	}
 }
 
-func (g *generationTotals) update(backend *config.Backend, totals map[string]total, times map[string]inventory.ResponseTimes) {
+func (g *generationTotals) update(
+	backend *config.Backend, totals map[string]total, times map[string]inventory.ResponseTimes, paths serverPaths,
+) {
 	for i := range backend.Servers {
 		s := &backend.Servers[i]
 		generation := s.Generation
@@ -73,6 +78,9 @@ func (g *generationTotals) update(backend *config.Backend, totals map[string]tot
 			merged.Merge(sum.ResponseTimes)
 			merged.Merge(responses)
 			sum.ResponseTimes = merged
+		}
+		if failed := paths[backend.Name+"/"+name]; len(failed) > 0 {
+			sum.FailingPaths = verdict.AddPaths(sum.FailingPaths, failed)
 		}
 		g.sums[s.generation], g.servers[name] = sum, generationServer{s.generation, now}
 		if _, isWanted := config.FindServer(backend, name); !isLeft && !isWanted {

@@ -1,5 +1,7 @@
 package stats
 
+import "github.com/doproxy/doproxy/internal/model/verdict"
+
 // HungRequest is a request whose client gave up, and that is known to be the application's failure. HAProxy counts none for it.
 type HungRequest struct {
 	Pool string
@@ -7,6 +9,8 @@ type HungRequest struct {
 	Server string
 	// Split is the pool whose split routed it, if that is logged.
 	Split string
+	// Path is as in the log.
+	Path string
 }
 
 // AddHung counts a request as the timeout that it would have become: a 504 of the pool, and a failed try of its server.
@@ -20,6 +24,7 @@ func (c *Counters) AddHung(r HungRequest) {
 	if server, ok := c.servers[key]; ok && server.unfinished() > 0 {
 		c.servers[key] = server.withFailedTry()
 		c.apps[r.Pool] = c.apps[r.Pool].withFailedTry()
+		c.AddFailingPaths(serverPaths{key: verdict.CountPath(nil, r.Path)})
 	}
 }
 
@@ -35,6 +40,7 @@ func (l *ResponseLogs) AddHung(r HungRequest) {
 	if sum := l.splits[side]; sum.Unfinished > 0 {
 		sum.Unfinished--
 		sum.ResponseErrors++
+		sum.FailingPaths = verdict.CountPath(sum.FailingPaths, r.Path)
 		l.splits[side] = sum
 	}
 }

@@ -30,6 +30,7 @@ func (t ServerTimes) add(r runtime.Response) {
 type ResponseLogs struct {
 	last   map[int]string // the last line that each worker's log had, by pid; it begins with a time in microseconds
 	times  ServerTimes    // not collected yet
+	paths  serverPaths    // likewise
 	splits map[splitSide]inventory.GenerationSample
 	denied map[string]int64 // see inventory.PoolSample.Denied
 }
@@ -55,6 +56,7 @@ func (l *ResponseLogs) Read(pid int, log string) {
 		if r, isAnswer := runtime.ParseResponse(line); isAnswer && r.Status < http.StatusInternalServerError {
 			l.times.add(r)
 		}
+		l.countFailure(line)
 		l.countSplit(line)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/doproxy/doproxy/haproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/model/accesslog"
+	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -50,6 +51,9 @@ func (l *ResponseLogs) countSplit(line string) {
 	if e.Latency >= 0 && e.Status < http.StatusInternalServerError {
 		sum.ResponseTimes.Add(e.Latency)
 	}
+	if verdict.HasFailed(&e) {
+		sum.FailingPaths = verdict.CountPath(sum.FailingPaths, e.Path)
+	}
 	l.splits[side] = sum
 }
 
@@ -69,6 +73,7 @@ func (l *ResponseLogs) AddSplits(pools map[string]inventory.PoolSample, cfg *con
 		for side, sum := range l.splits {
 			if side.owner == owner {
 				sum.ResponseTimes = maps.Clone(sum.ResponseTimes)
+				sum.FailingPaths = maps.Clone(sum.FailingPaths)
 				sample.Split[side.pool] = sum
 			}
 		}

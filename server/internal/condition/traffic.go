@@ -51,6 +51,7 @@ func OfTraffic(st *inventory.State, p *inventory.Pool, now time.Time) *inventory
 		return found(inventory.EventPoolDown, reach.describeOutage(noun), cmp.Or(reach.fix(noun), inspect))
 	case isFailing:
 		how, logs := describeFailures(p, rate)
+		how += verdict.DescribePaths(verdict.ReportedPaths(st, p.Name))
 		return found(inventory.EventPoolErrors, fmt.Sprintf("%.0f%% of requests fail %s", 100*rate.Ratio(), how), "see `"+logs+"`")
 	case serving == unhealthy:
 		return found(inventory.EventPoolDegraded, reach.describeDetour(noun), reach.fix(noun))
