@@ -340,6 +340,11 @@ type Operation struct {
 	// All steps of a change, in order. Set only in the first and last message of a watch of one step.
 	// A step that ends may insert others after it.
 	Steps []*OperationStep `protobuf:"bytes,18,rep,name=steps,proto3" json:"steps,omitempty"`
+	// What a running operation waits for, if that is time or evidence. Unlike a condition, it is no
+	// problem.
+	Wait *Wait `protobuf:"bytes,19,opt,name=wait,proto3" json:"wait,omitempty"`
+	// What the outcome rests on, for each pool whose change was judged. Set in the last message.
+	Evidence []*Evidence `protobuf:"bytes,20,rep,name=evidence,proto3" json:"evidence,omitempty"`
 	// The same status in the format of the service that owns the operation.
 	//
 	// Types that are valid to be assigned to Details:
@@ -471,6 +476,20 @@ func (x *Operation) GetOutcome() string {
 func (x *Operation) GetSteps() []*OperationStep {
 	if x != nil {
 		return x.Steps
+	}
+	return nil
+}
+
+func (x *Operation) GetWait() *Wait {
+	if x != nil {
+		return x.Wait
+	}
+	return nil
+}
+
+func (x *Operation) GetEvidence() []*Evidence {
+	if x != nil {
+		return x.Evidence
 	}
 	return nil
 }
@@ -809,7 +828,7 @@ var File_doproxy_v1_operation_service_proto protoreflect.FileDescriptor
 const file_doproxy_v1_operation_service_proto_rawDesc = "" +
 	"\n" +
 	"\"doproxy/v1/operation_service.proto\x12\n" +
-	"doproxy.v1\x1a\x17doproxy/v1/access.proto\x1a doproxy/v1/droplet_service.proto\x1a\x1ddoproxy/v1/node_service.proto\x1a\x1adoproxy/v1/resources.proto\x1a doproxy/v1/rollout_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"1\n" +
+	"doproxy.v1\x1a\x17doproxy/v1/access.proto\x1a doproxy/v1/droplet_service.proto\x1a\x1ddoproxy/v1/node_service.proto\x1a\x1adoproxy/v1/resources.proto\x1a\x18doproxy/v1/rollout.proto\x1a doproxy/v1/rollout_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"1\n" +
 	"\x16CancelOperationRequest\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\x02R\x04name\"A\n" +
 	"\x15ListOperationsRequest\x12(\n" +
@@ -820,7 +839,7 @@ const file_doproxy_v1_operation_service_proto_rawDesc = "" +
 	"operations\x12#\n" +
 	"\rapplied_pools\x18\x02 \x03(\tR\fappliedPools\"0\n" +
 	"\x15WatchOperationRequest\x12\x17\n" +
-	"\x04name\x18\x01 \x01(\tB\x03\xe0A\x02R\x04name\"\x8d\a\n" +
+	"\x04name\x18\x01 \x01(\tB\x03\xe0A\x02R\x04name\"\xe5\a\n" +
 	"\tOperation\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12\x14\n" +
@@ -839,7 +858,9 @@ const file_doproxy_v1_operation_service_proto_rawDesc = "" +
 	"\n" +
 	"start_time\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x12\x18\n" +
 	"\aoutcome\x18\x11 \x01(\tR\aoutcome\x12/\n" +
-	"\x05steps\x18\x12 \x03(\v2\x19.doproxy.v1.OperationStepR\x05steps\x122\n" +
+	"\x05steps\x18\x12 \x03(\v2\x19.doproxy.v1.OperationStepR\x05steps\x12$\n" +
+	"\x04wait\x18\x13 \x01(\v2\x10.doproxy.v1.WaitR\x04wait\x120\n" +
+	"\bevidence\x18\x14 \x03(\v2\x14.doproxy.v1.EvidenceR\bevidence\x122\n" +
 	"\bprogress\x18\f \x01(\v2\x14.doproxy.v1.ProgressH\x00R\bprogress\x12<\n" +
 	"\arollout\x18\r \x01(\v2 .doproxy.v1.WatchRolloutResponseH\x00R\arollout\x125\n" +
 	"\x05drain\x18\x0e \x01(\v2\x1d.doproxy.v1.DrainNodeResponseH\x00R\x05drain\x12:\n" +
@@ -902,11 +923,13 @@ var file_doproxy_v1_operation_service_proto_goTypes = []any{
 	(*OperationItem)(nil),          // 8: doproxy.v1.OperationItem
 	(*Condition)(nil),              // 9: doproxy.v1.Condition
 	(*timestamppb.Timestamp)(nil),  // 10: google.protobuf.Timestamp
-	(*Progress)(nil),               // 11: doproxy.v1.Progress
-	(*WatchRolloutResponse)(nil),   // 12: doproxy.v1.WatchRolloutResponse
-	(*DrainNodeResponse)(nil),      // 13: doproxy.v1.DrainNodeResponse
-	(*FailoverResponse)(nil),       // 14: doproxy.v1.FailoverResponse
-	(*RestartAgentsResponse)(nil),  // 15: doproxy.v1.RestartAgentsResponse
+	(*Wait)(nil),                   // 11: doproxy.v1.Wait
+	(*Evidence)(nil),               // 12: doproxy.v1.Evidence
+	(*Progress)(nil),               // 13: doproxy.v1.Progress
+	(*WatchRolloutResponse)(nil),   // 14: doproxy.v1.WatchRolloutResponse
+	(*DrainNodeResponse)(nil),      // 15: doproxy.v1.DrainNodeResponse
+	(*FailoverResponse)(nil),       // 16: doproxy.v1.FailoverResponse
+	(*RestartAgentsResponse)(nil),  // 17: doproxy.v1.RestartAgentsResponse
 }
 var file_doproxy_v1_operation_service_proto_depIdxs = []int32{
 	5,  // 0: doproxy.v1.ListOperationsResponse.operations:type_name -> doproxy.v1.Operation
@@ -916,25 +939,27 @@ var file_doproxy_v1_operation_service_proto_depIdxs = []int32{
 	9,  // 4: doproxy.v1.Operation.conditions:type_name -> doproxy.v1.Condition
 	10, // 5: doproxy.v1.Operation.start_time:type_name -> google.protobuf.Timestamp
 	6,  // 6: doproxy.v1.Operation.steps:type_name -> doproxy.v1.OperationStep
-	11, // 7: doproxy.v1.Operation.progress:type_name -> doproxy.v1.Progress
-	12, // 8: doproxy.v1.Operation.rollout:type_name -> doproxy.v1.WatchRolloutResponse
-	13, // 9: doproxy.v1.Operation.drain:type_name -> doproxy.v1.DrainNodeResponse
-	14, // 10: doproxy.v1.Operation.failover:type_name -> doproxy.v1.FailoverResponse
-	15, // 11: doproxy.v1.Operation.restart:type_name -> doproxy.v1.RestartAgentsResponse
-	5,  // 12: doproxy.v1.OperationStep.result:type_name -> doproxy.v1.Operation
-	0,  // 13: doproxy.v1.OperationItem.state:type_name -> doproxy.v1.Operation.State
-	10, // 14: doproxy.v1.OperationItem.deadline:type_name -> google.protobuf.Timestamp
-	2,  // 15: doproxy.v1.OperationService.ListOperations:input_type -> doproxy.v1.ListOperationsRequest
-	4,  // 16: doproxy.v1.OperationService.WatchOperation:input_type -> doproxy.v1.WatchOperationRequest
-	1,  // 17: doproxy.v1.OperationService.CancelOperation:input_type -> doproxy.v1.CancelOperationRequest
-	3,  // 18: doproxy.v1.OperationService.ListOperations:output_type -> doproxy.v1.ListOperationsResponse
-	5,  // 19: doproxy.v1.OperationService.WatchOperation:output_type -> doproxy.v1.Operation
-	5,  // 20: doproxy.v1.OperationService.CancelOperation:output_type -> doproxy.v1.Operation
-	18, // [18:21] is the sub-list for method output_type
-	15, // [15:18] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	11, // 7: doproxy.v1.Operation.wait:type_name -> doproxy.v1.Wait
+	12, // 8: doproxy.v1.Operation.evidence:type_name -> doproxy.v1.Evidence
+	13, // 9: doproxy.v1.Operation.progress:type_name -> doproxy.v1.Progress
+	14, // 10: doproxy.v1.Operation.rollout:type_name -> doproxy.v1.WatchRolloutResponse
+	15, // 11: doproxy.v1.Operation.drain:type_name -> doproxy.v1.DrainNodeResponse
+	16, // 12: doproxy.v1.Operation.failover:type_name -> doproxy.v1.FailoverResponse
+	17, // 13: doproxy.v1.Operation.restart:type_name -> doproxy.v1.RestartAgentsResponse
+	5,  // 14: doproxy.v1.OperationStep.result:type_name -> doproxy.v1.Operation
+	0,  // 15: doproxy.v1.OperationItem.state:type_name -> doproxy.v1.Operation.State
+	10, // 16: doproxy.v1.OperationItem.deadline:type_name -> google.protobuf.Timestamp
+	2,  // 17: doproxy.v1.OperationService.ListOperations:input_type -> doproxy.v1.ListOperationsRequest
+	4,  // 18: doproxy.v1.OperationService.WatchOperation:input_type -> doproxy.v1.WatchOperationRequest
+	1,  // 19: doproxy.v1.OperationService.CancelOperation:input_type -> doproxy.v1.CancelOperationRequest
+	3,  // 20: doproxy.v1.OperationService.ListOperations:output_type -> doproxy.v1.ListOperationsResponse
+	5,  // 21: doproxy.v1.OperationService.WatchOperation:output_type -> doproxy.v1.Operation
+	5,  // 22: doproxy.v1.OperationService.CancelOperation:output_type -> doproxy.v1.Operation
+	20, // [20:23] is the sub-list for method output_type
+	17, // [17:20] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_doproxy_v1_operation_service_proto_init() }
@@ -946,6 +971,7 @@ func file_doproxy_v1_operation_service_proto_init() {
 	file_doproxy_v1_droplet_service_proto_init()
 	file_doproxy_v1_node_service_proto_init()
 	file_doproxy_v1_resources_proto_init()
+	file_doproxy_v1_rollout_proto_init()
 	file_doproxy_v1_rollout_service_proto_init()
 	file_doproxy_v1_operation_service_proto_msgTypes[4].OneofWrappers = []any{
 		(*Operation_Progress)(nil),

@@ -450,7 +450,13 @@ type Rollout struct {
 	Operation *string `protobuf:"bytes,42,opt,name=operation,proto3,oneof" json:"operation,omitempty"`
 	// A remark in parentheses that names the secrets and access which a rollback to undo_generation
 	// would bring back, to follow a recommendation of it. Empty if there are none.
-	UndoCaveat    string `protobuf:"bytes,43,opt,name=undo_caveat,json=undoCaveat,proto3" json:"undo_caveat,omitempty"`
+	UndoCaveat string `protobuf:"bytes,43,opt,name=undo_caveat,json=undoCaveat,proto3" json:"undo_caveat,omitempty"`
+	// What the rollout waits for before it judges or trusts its new droplets. Unset while it only
+	// starts or drains droplets.
+	Wait *Wait `protobuf:"bytes,44,opt,name=wait,proto3" json:"wait,omitempty"`
+	// What the result of a complete rollout rests on. Unlike guard, it is also set for a worker, and
+	// for a pool whose guard is off.
+	Evidence      *Evidence `protobuf:"bytes,45,opt,name=evidence,proto3" json:"evidence,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -674,6 +680,160 @@ func (x *Rollout) GetUndoCaveat() string {
 	return ""
 }
 
+func (x *Rollout) GetWait() *Wait {
+	if x != nil {
+		return x.Wait
+	}
+	return nil
+}
+
+func (x *Rollout) GetEvidence() *Evidence {
+	if x != nil {
+		return x.Evidence
+	}
+	return nil
+}
+
+// An ordinary wait of a change, which needs no action. Of several, it is the one that ends last.
+type Wait struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "min-healthy-time", "evidence" (requests or probes that may decide), "canary" or "connection"
+	// (a new worker's first). More may be added.
+	Reason string `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Human-readable text that continues "waiting for". Its counts may be 10 seconds old.
+	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	// When this wait ends at the latest. Another may follow. Unset if only the timeout of a probe or
+	// the rollout's healthy_deadline ends it.
+	EndTime       *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Wait) Reset() {
+	*x = Wait{}
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Wait) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Wait) ProtoMessage() {}
+
+func (x *Wait) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Wait.ProtoReflect.Descriptor instead.
+func (*Wait) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Wait) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *Wait) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *Wait) GetEndTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.EndTime
+	}
+	return nil
+}
+
+// What the result of a change of one pool rests on.
+type Evidence struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The ID of the pool.
+	Pool string `protobuf:"bytes,1,opt,name=pool,proto3" json:"pool,omitempty"`
+	// See GuardResult.verdict.
+	Verdict string `protobuf:"bytes,2,opt,name=verdict,proto3" json:"verdict,omitempty"`
+	// A value of GuardResult.basis, "running" (a worker has kept running) or "health-checks"
+	// (rollout.guard is none).
+	Basis string `protobuf:"bytes,3,opt,name=basis,proto3" json:"basis,omitempty"`
+	// Human-readable counts and failing paths.
+	Message       string `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Evidence) Reset() {
+	*x = Evidence{}
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Evidence) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Evidence) ProtoMessage() {}
+
+func (x *Evidence) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Evidence.ProtoReflect.Descriptor instead.
+func (*Evidence) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Evidence) GetPool() string {
+	if x != nil {
+		return x.Pool
+	}
+	return ""
+}
+
+func (x *Evidence) GetVerdict() string {
+	if x != nil {
+		return x.Verdict
+	}
+	return ""
+}
+
+func (x *Evidence) GetBasis() string {
+	if x != nil {
+		return x.Basis
+	}
+	return ""
+}
+
+func (x *Evidence) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
 // A failure of a container or its release command.
 type StartFailure struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -689,7 +849,7 @@ type StartFailure struct {
 
 func (x *StartFailure) Reset() {
 	*x = StartFailure{}
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[5]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -701,7 +861,7 @@ func (x *StartFailure) String() string {
 func (*StartFailure) ProtoMessage() {}
 
 func (x *StartFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[5]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -714,7 +874,7 @@ func (x *StartFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartFailure.ProtoReflect.Descriptor instead.
 func (*StartFailure) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{5}
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *StartFailure) GetMessage() string {
@@ -754,7 +914,7 @@ type RolloutPause struct {
 
 func (x *RolloutPause) Reset() {
 	*x = RolloutPause{}
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[6]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -766,7 +926,7 @@ func (x *RolloutPause) String() string {
 func (*RolloutPause) ProtoMessage() {}
 
 func (x *RolloutPause) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[6]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -779,7 +939,7 @@ func (x *RolloutPause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutPause.ProtoReflect.Descriptor instead.
 func (*RolloutPause) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{6}
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RolloutPause) GetStartTime() *timestamppb.Timestamp {
@@ -847,7 +1007,7 @@ type Generation struct {
 
 func (x *Generation) Reset() {
 	*x = Generation{}
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[7]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -859,7 +1019,7 @@ func (x *Generation) String() string {
 func (*Generation) ProtoMessage() {}
 
 func (x *Generation) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[7]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -872,7 +1032,7 @@ func (x *Generation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Generation.ProtoReflect.Descriptor instead.
 func (*Generation) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{7}
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Generation) GetName() string {
@@ -997,7 +1157,7 @@ type CanaryAnalysis struct {
 
 func (x *CanaryAnalysis) Reset() {
 	*x = CanaryAnalysis{}
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[8]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1009,7 +1169,7 @@ func (x *CanaryAnalysis) String() string {
 func (*CanaryAnalysis) ProtoMessage() {}
 
 func (x *CanaryAnalysis) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[8]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1022,7 +1182,7 @@ func (x *CanaryAnalysis) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CanaryAnalysis.ProtoReflect.Descriptor instead.
 func (*CanaryAnalysis) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{8}
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CanaryAnalysis) GetTime() *timestamppb.Timestamp {
@@ -1074,7 +1234,7 @@ type CanaryMeasure struct {
 
 func (x *CanaryMeasure) Reset() {
 	*x = CanaryMeasure{}
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[9]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1086,7 +1246,7 @@ func (x *CanaryMeasure) String() string {
 func (*CanaryMeasure) ProtoMessage() {}
 
 func (x *CanaryMeasure) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[9]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1099,7 +1259,7 @@ func (x *CanaryMeasure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CanaryMeasure.ProtoReflect.Descriptor instead.
 func (*CanaryMeasure) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{9}
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CanaryMeasure) GetName() string {
@@ -1171,7 +1331,7 @@ type RolloutForecast struct {
 
 func (x *RolloutForecast) Reset() {
 	*x = RolloutForecast{}
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[10]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1183,7 +1343,7 @@ func (x *RolloutForecast) String() string {
 func (*RolloutForecast) ProtoMessage() {}
 
 func (x *RolloutForecast) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[10]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1196,7 +1356,7 @@ func (x *RolloutForecast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutForecast.ProtoReflect.Descriptor instead.
 func (*RolloutForecast) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{10}
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *RolloutForecast) GetGeneration() int64 {
@@ -1264,14 +1424,18 @@ type GuardResult struct {
 	// The evidence, such as "0 of 120 requests failed".
 	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
 	// Whether most requests failed, although they succeeded before the rollout.
-	Outage        bool `protobuf:"varint,3,opt,name=outage,proto3" json:"outage,omitempty"`
+	Outage bool `protobuf:"varint,3,opt,name=outage,proto3" json:"outage,omitempty"`
+	// The kind of evidence: "checks" (the pool's rollout.checks), "clients" (the responses that they
+	// got), "probes" (of a page that doproxy chose) or "probes-4xx" (such probes, which all got a 4xx
+	// response). Empty if there was none. More may be added.
+	Basis         string `protobuf:"bytes,4,opt,name=basis,proto3" json:"basis,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GuardResult) Reset() {
 	*x = GuardResult{}
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[11]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1283,7 +1447,7 @@ func (x *GuardResult) String() string {
 func (*GuardResult) ProtoMessage() {}
 
 func (x *GuardResult) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[11]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1296,7 +1460,7 @@ func (x *GuardResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardResult.ProtoReflect.Descriptor instead.
 func (*GuardResult) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{11}
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *GuardResult) GetVerdict() string {
@@ -1318,6 +1482,13 @@ func (x *GuardResult) GetOutage() bool {
 		return x.Outage
 	}
 	return false
+}
+
+func (x *GuardResult) GetBasis() string {
+	if x != nil {
+		return x.Basis
+	}
+	return ""
 }
 
 var File_doproxy_v1_rollout_proto protoreflect.FileDescriptor
@@ -1352,7 +1523,7 @@ const file_doproxy_v1_rollout_proto_rawDesc = "" +
 	"\bdroplets\x18\x01 \x01(\tB\x03\xe0A\x01R\bdroplets\x12:\n" +
 	"\bduration\x18\x02 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\bduration\x12&\n" +
 	"\fmin_requests\x18\x03 \x01(\x05B\x03\xe0A\x01R\vminRequests\x12:\n" +
-	"\bdeadline\x18\x04 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\bdeadline\"\x99\n" +
+	"\bdeadline\x18\x04 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\bdeadline\"\xfb\n" +
 	"\n" +
 	"\aRollout\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\bR\x04name\x12#\n" +
@@ -1389,10 +1560,21 @@ const file_doproxy_v1_rollout_proto_rawDesc = "" +
 	"\x05state\x18) \x01(\tB\x03\xe0A\x03R\x05state\x12&\n" +
 	"\toperation\x18* \x01(\tB\x03\xe0A\x03H\x00R\toperation\x88\x01\x01\x12$\n" +
 	"\vundo_caveat\x18+ \x01(\tB\x03\xe0A\x03R\n" +
-	"undoCaveat:=\xeaA:\n" +
+	"undoCaveat\x12)\n" +
+	"\x04wait\x18, \x01(\v2\x10.doproxy.v1.WaitB\x03\xe0A\x03R\x04wait\x125\n" +
+	"\bevidence\x18- \x01(\v2\x14.doproxy.v1.EvidenceB\x03\xe0A\x03R\bevidence:=\xeaA:\n" +
 	"\x0fdoproxy/Rollout\x12\x14pools/{pool}/rollout*\brollouts2\arolloutB\f\n" +
 	"\n" +
-	"_operation\"e\n" +
+	"_operation\"~\n" +
+	"\x04Wait\x12\x1b\n" +
+	"\x06reason\x18\x01 \x01(\tB\x03\xe0A\x03R\x06reason\x12\x1d\n" +
+	"\amessage\x18\x02 \x01(\tB\x03\xe0A\x03R\amessage\x12:\n" +
+	"\bend_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampB\x03\xe0A\x03R\aendTime\"|\n" +
+	"\bEvidence\x12\x17\n" +
+	"\x04pool\x18\x01 \x01(\tB\x03\xe0A\x03R\x04pool\x12\x1d\n" +
+	"\averdict\x18\x02 \x01(\tB\x03\xe0A\x03R\averdict\x12\x19\n" +
+	"\x05basis\x18\x03 \x01(\tB\x03\xe0A\x03R\x05basis\x12\x1d\n" +
+	"\amessage\x18\x04 \x01(\tB\x03\xe0A\x03R\amessage\"e\n" +
 	"\fStartFailure\x12\x1d\n" +
 	"\amessage\x18\x01 \x01(\tB\x03\xe0A\x03R\amessage\x12\x15\n" +
 	"\x03log\x18\x02 \x03(\tB\x03\xe0A\x03R\x03log\x12\x1f\n" +
@@ -1448,11 +1630,12 @@ const file_doproxy_v1_rollout_proto_rawDesc = "" +
 	"\fpause_reason\x18\x05 \x01(\tB\x03\xe0A\x03R\vpauseReason\x12<\n" +
 	"\x18cost_hourly_surge_micros\x18\x06 \x01(\x03B\x03\xe0A\x03R\x15costHourlySurgeMicros\x12>\n" +
 	"\x19cost_hourly_change_micros\x18\a \x01(\x03B\x03\xe0A\x03R\x16costHourlyChangeMicros\x12!\n" +
-	"\tprotected\x18\b \x01(\x05B\x03\xe0A\x03R\tprotected\"h\n" +
+	"\tprotected\x18\b \x01(\x05B\x03\xe0A\x03R\tprotected\"\x83\x01\n" +
 	"\vGuardResult\x12\x1d\n" +
 	"\averdict\x18\x01 \x01(\tB\x03\xe0A\x03R\averdict\x12\x1d\n" +
 	"\amessage\x18\x02 \x01(\tB\x03\xe0A\x03R\amessage\x12\x1b\n" +
-	"\x06outage\x18\x03 \x01(\bB\x03\xe0A\x03R\x06outageB7Z5github.com/doproxy/doproxy/proto/doproxy/v1;doproxyv1b\x06proto3"
+	"\x06outage\x18\x03 \x01(\bB\x03\xe0A\x03R\x06outage\x12\x19\n" +
+	"\x05basis\x18\x04 \x01(\tB\x03\xe0A\x03R\x05basisB7Z5github.com/doproxy/doproxy/proto/doproxy/v1;doproxyv1b\x06proto3"
 
 var (
 	file_doproxy_v1_rollout_proto_rawDescOnce sync.Once
@@ -1466,54 +1649,59 @@ func file_doproxy_v1_rollout_proto_rawDescGZIP() []byte {
 	return file_doproxy_v1_rollout_proto_rawDescData
 }
 
-var file_doproxy_v1_rollout_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_doproxy_v1_rollout_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_doproxy_v1_rollout_proto_goTypes = []any{
 	(*Healing)(nil),               // 0: doproxy.v1.Healing
 	(*RolloutPolicy)(nil),         // 1: doproxy.v1.RolloutPolicy
 	(*RolloutCheck)(nil),          // 2: doproxy.v1.RolloutCheck
 	(*Canary)(nil),                // 3: doproxy.v1.Canary
 	(*Rollout)(nil),               // 4: doproxy.v1.Rollout
-	(*StartFailure)(nil),          // 5: doproxy.v1.StartFailure
-	(*RolloutPause)(nil),          // 6: doproxy.v1.RolloutPause
-	(*Generation)(nil),            // 7: doproxy.v1.Generation
-	(*CanaryAnalysis)(nil),        // 8: doproxy.v1.CanaryAnalysis
-	(*CanaryMeasure)(nil),         // 9: doproxy.v1.CanaryMeasure
-	(*RolloutForecast)(nil),       // 10: doproxy.v1.RolloutForecast
-	(*GuardResult)(nil),           // 11: doproxy.v1.GuardResult
-	(*durationpb.Duration)(nil),   // 12: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 13: google.protobuf.Timestamp
+	(*Wait)(nil),                  // 5: doproxy.v1.Wait
+	(*Evidence)(nil),              // 6: doproxy.v1.Evidence
+	(*StartFailure)(nil),          // 7: doproxy.v1.StartFailure
+	(*RolloutPause)(nil),          // 8: doproxy.v1.RolloutPause
+	(*Generation)(nil),            // 9: doproxy.v1.Generation
+	(*CanaryAnalysis)(nil),        // 10: doproxy.v1.CanaryAnalysis
+	(*CanaryMeasure)(nil),         // 11: doproxy.v1.CanaryMeasure
+	(*RolloutForecast)(nil),       // 12: doproxy.v1.RolloutForecast
+	(*GuardResult)(nil),           // 13: doproxy.v1.GuardResult
+	(*durationpb.Duration)(nil),   // 14: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 15: google.protobuf.Timestamp
 }
 var file_doproxy_v1_rollout_proto_depIdxs = []int32{
-	12, // 0: doproxy.v1.Healing.unhealthy_after:type_name -> google.protobuf.Duration
-	12, // 1: doproxy.v1.RolloutPolicy.min_healthy_time:type_name -> google.protobuf.Duration
-	12, // 2: doproxy.v1.RolloutPolicy.healthy_deadline:type_name -> google.protobuf.Duration
-	12, // 3: doproxy.v1.RolloutPolicy.weight_ramp:type_name -> google.protobuf.Duration
+	14, // 0: doproxy.v1.Healing.unhealthy_after:type_name -> google.protobuf.Duration
+	14, // 1: doproxy.v1.RolloutPolicy.min_healthy_time:type_name -> google.protobuf.Duration
+	14, // 2: doproxy.v1.RolloutPolicy.healthy_deadline:type_name -> google.protobuf.Duration
+	14, // 3: doproxy.v1.RolloutPolicy.weight_ramp:type_name -> google.protobuf.Duration
 	2,  // 4: doproxy.v1.RolloutPolicy.checks:type_name -> doproxy.v1.RolloutCheck
-	12, // 5: doproxy.v1.RolloutPolicy.keep_previous:type_name -> google.protobuf.Duration
+	14, // 5: doproxy.v1.RolloutPolicy.keep_previous:type_name -> google.protobuf.Duration
 	3,  // 6: doproxy.v1.RolloutPolicy.canary:type_name -> doproxy.v1.Canary
-	12, // 7: doproxy.v1.Canary.duration:type_name -> google.protobuf.Duration
-	12, // 8: doproxy.v1.Canary.deadline:type_name -> google.protobuf.Duration
-	13, // 9: doproxy.v1.Rollout.phase_time:type_name -> google.protobuf.Timestamp
-	13, // 10: doproxy.v1.Rollout.start_time:type_name -> google.protobuf.Timestamp
-	13, // 11: doproxy.v1.Rollout.progress_time:type_name -> google.protobuf.Timestamp
-	13, // 12: doproxy.v1.Rollout.stall_time:type_name -> google.protobuf.Timestamp
-	6,  // 13: doproxy.v1.Rollout.pause:type_name -> doproxy.v1.RolloutPause
-	8,  // 14: doproxy.v1.Rollout.analysis:type_name -> doproxy.v1.CanaryAnalysis
-	11, // 15: doproxy.v1.Rollout.guard:type_name -> doproxy.v1.GuardResult
-	5,  // 16: doproxy.v1.Rollout.start_failure:type_name -> doproxy.v1.StartFailure
-	13, // 17: doproxy.v1.RolloutPause.start_time:type_name -> google.protobuf.Timestamp
-	13, // 18: doproxy.v1.Generation.create_time:type_name -> google.protobuf.Timestamp
-	13, // 19: doproxy.v1.Generation.complete_time:type_name -> google.protobuf.Timestamp
-	13, // 20: doproxy.v1.Generation.end_time:type_name -> google.protobuf.Timestamp
-	8,  // 21: doproxy.v1.Generation.analysis:type_name -> doproxy.v1.CanaryAnalysis
-	13, // 22: doproxy.v1.CanaryAnalysis.time:type_name -> google.protobuf.Timestamp
-	13, // 23: doproxy.v1.CanaryAnalysis.start_time:type_name -> google.protobuf.Timestamp
-	9,  // 24: doproxy.v1.CanaryAnalysis.measures:type_name -> doproxy.v1.CanaryMeasure
-	25, // [25:25] is the sub-list for method output_type
-	25, // [25:25] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	14, // 7: doproxy.v1.Canary.duration:type_name -> google.protobuf.Duration
+	14, // 8: doproxy.v1.Canary.deadline:type_name -> google.protobuf.Duration
+	15, // 9: doproxy.v1.Rollout.phase_time:type_name -> google.protobuf.Timestamp
+	15, // 10: doproxy.v1.Rollout.start_time:type_name -> google.protobuf.Timestamp
+	15, // 11: doproxy.v1.Rollout.progress_time:type_name -> google.protobuf.Timestamp
+	15, // 12: doproxy.v1.Rollout.stall_time:type_name -> google.protobuf.Timestamp
+	8,  // 13: doproxy.v1.Rollout.pause:type_name -> doproxy.v1.RolloutPause
+	10, // 14: doproxy.v1.Rollout.analysis:type_name -> doproxy.v1.CanaryAnalysis
+	13, // 15: doproxy.v1.Rollout.guard:type_name -> doproxy.v1.GuardResult
+	7,  // 16: doproxy.v1.Rollout.start_failure:type_name -> doproxy.v1.StartFailure
+	5,  // 17: doproxy.v1.Rollout.wait:type_name -> doproxy.v1.Wait
+	6,  // 18: doproxy.v1.Rollout.evidence:type_name -> doproxy.v1.Evidence
+	15, // 19: doproxy.v1.Wait.end_time:type_name -> google.protobuf.Timestamp
+	15, // 20: doproxy.v1.RolloutPause.start_time:type_name -> google.protobuf.Timestamp
+	15, // 21: doproxy.v1.Generation.create_time:type_name -> google.protobuf.Timestamp
+	15, // 22: doproxy.v1.Generation.complete_time:type_name -> google.protobuf.Timestamp
+	15, // 23: doproxy.v1.Generation.end_time:type_name -> google.protobuf.Timestamp
+	10, // 24: doproxy.v1.Generation.analysis:type_name -> doproxy.v1.CanaryAnalysis
+	15, // 25: doproxy.v1.CanaryAnalysis.time:type_name -> google.protobuf.Timestamp
+	15, // 26: doproxy.v1.CanaryAnalysis.start_time:type_name -> google.protobuf.Timestamp
+	11, // 27: doproxy.v1.CanaryAnalysis.measures:type_name -> doproxy.v1.CanaryMeasure
+	28, // [28:28] is the sub-list for method output_type
+	28, // [28:28] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_doproxy_v1_rollout_proto_init() }
@@ -1528,7 +1716,7 @@ func file_doproxy_v1_rollout_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_doproxy_v1_rollout_proto_rawDesc), len(file_doproxy_v1_rollout_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
