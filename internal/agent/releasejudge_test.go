@@ -269,7 +269,7 @@ func TestFailuresFromBeforeDoNotBlock(t *testing.T) {
 }
 
 func TestRequireVerified(t *testing.T) {
-	runGuarded(t, "min: 2, "+checksHealth, func(c guardRig) {
+	runGuarded(t, "min: 2, rollout: {max_error_rate: 60%}, "+checksHealth, func(c guardRig) {
 		defer c.load(20 * time.Millisecond)()
 		c.script("shop:v2", dosim.Behaviour{ErrorRate: 0.4})
 		c.expect(4, "deploy shop shop:v2 --require-verified", "unverified", "requests failed")

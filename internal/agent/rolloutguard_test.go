@@ -193,7 +193,7 @@ func TestGuardIgnoresSharedOutage(t *testing.T) {
 
 // Too few requests fail for a rollback, but too many for "Success".
 func TestGuardReportsPartialFailure(t *testing.T) {
-	runGuarded(t, "min: 2, "+checksHealth, func(c guardRig) {
+	runGuarded(t, "min: 2, rollout: {max_error_rate: 60%}, "+checksHealth, func(c guardRig) {
 		defer c.load(20 * time.Millisecond)()
 		failsSome := failsAll
 		failsSome.ErrorRate = 0.42

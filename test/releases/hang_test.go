@@ -45,7 +45,7 @@ func TestGuardWaitsForOpenRequests(t *testing.T) {
 	}{
 		"all hang on a quiet site": {3 * time.Second, []string{"/orders"}, 5, "v1"},
 		"most hang":                {time.Second / 2, []string{"/", "/orders", "/orders", "/orders", "/orders"}, 5, "v1"},
-		"some hang":                {time.Second / 2, []string{"/", "/", "/", "/orders", "/orders"}, 4, "v2"},
+		"some hang":                {time.Second / 2, []string{"/", "/", "/", "/orders", "/orders"}, 5, "v1"},
 		"long polls":               {time.Second, []string{"/slow?ms=25000"}, 0, "v2"},
 	} {
 		t.Run(name, func(t *testing.T) {

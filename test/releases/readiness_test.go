@@ -115,7 +115,7 @@ func TestFewClientsConfirmFailingProbes(t *testing.T) {
 }
 
 func TestUnusedHomePageRejectsNoReleaseWithClients(t *testing.T) {
-	for _, interval := range []time.Duration{time.Second / 10, time.Second} {
+	for _, interval := range []time.Duration{time.Second / 10, time.Second, 10 * time.Second} {
 		run(t, strings.Replace(shop("min: 2"), "/health", "/cart", 1), func(s site) {
 			s.script("shop", "v2", dosim.Behaviour{ErrorRate: 1, HealthPath: "/cart"}) // only that path works
 			defer s.startPatientClients(interval, "/cart")()
@@ -224,7 +224,7 @@ func TestFewClientsConfirmHangingProbes(t *testing.T) {
 }
 
 func TestRejectionByProbesNamesTheClientsThatSucceeded(t *testing.T) {
-	run(t, strings.Replace(shop("min: 2"), "/health", "/cart", 1), func(s site) {
+	run(t, strings.Replace(shop("min: 2, rollout: {healthy_deadline: 80s}"), "/health", "/cart", 1), func(s site) {
 		s.script("shop", "v2", dosim.Behaviour{ErrorRate: 1, HealthPath: "/cart"})
 		defer s.startPatientClients(10*time.Second, "/cart")()
 		s.expect(5, "deploy shop shop:v2", "too few to outweigh the probes")

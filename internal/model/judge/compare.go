@@ -128,7 +128,7 @@ func (r responses) haveFailuresMoved(c comparison) bool {
 
 // mayBeWorse reports whether the new side has more failures than the old one, and too few requests to show that it keeps the limit.
 func (r responses) mayBeWorse(now time.Time, limit float64) bool {
-	for _, start := range []time.Time{{}, now.Add(-RecentSpan)} {
+	for _, start := range []time.Time{{}, now.Add(-RecentSpan), now.Add(-down.Span)} {
 		c := r.since(start, limit)
 		isOldFlawless := c.old.Failures == 0
 		hasMore := c.latest.Failures > 0 && (isOldFlawless || above(c.latest, c.old) >= slightly)

@@ -2,7 +2,6 @@ package judge
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
@@ -47,7 +46,7 @@ func (t trial) weighFailures() Result {
 	// The guessed page may always have failed. It counts if it has not, or if it confirms the outage that a rollback was to end.
 	wasToEndOutage := t.IsRepair && t.Before.Clients.Ratio() >= downRatio
 	clients := total(t.New.Clients)
-	servesClients := clients.Requests > 0 && clients.Failures == 0 && !t.isStalling()
+	servesClients := clients.Requests > 0 && clients.Failures == 0 && !t.isFailureHidden()
 	switch {
 	case (t.Probes.PassedBefore() || wasToEndOutage) && !servesClients && !t.doClientsOutweighProbes():
 		byProbes.Failing = Down
@@ -83,16 +82,16 @@ func (t trial) recentClients() verdict.Counts {
 func (t trial) weighSuccesses() Result {
 	clients := total(t.New.Clients)
 	probes := total(t.Probes.New)
-	doProbesPass := lately(t.Probes.New, 1).Failures == 0 && probes.Requests > 0 && lately(t.Probes.New, manyRequests).Ratio() < FailingRatio
+	doProbesPass := t.doProbesPass()
 	doClientsPass := clients.Requests >= minRequests && t.recentClients().Ratio() < FailingRatio
 	ofClients := clients.String() + t.describePaths()
 
 	switch {
-	case t.isStalling(), t.HasChecks && probes.Failures > 0 && !doProbesPass:
+	case t.isFailureHidden(), t.HasChecks && t.Probes.Failure != nil && !doProbesPass:
 		return Result{Basis: t.probeBasis(), Message: fmt.Sprintf("probes failed (%s)", t.Probes.Failure)}
 	case t.hasMoreOpen() && t.New.Open+t.New.Abandoned > 1:
 		return Result{Basis: inventory.BasisClients, Message: "many of its requests have had no response yet"}
-	case t.HasChecks && doProbesPass && t.Probes.Excused == nil:
+	case t.HasChecks && doProbesPass:
 		return Result{Verdict: Verified, Basis: inventory.BasisChecks, Message: "the declared checks passed" + describeBeside(clients)}
 	case doClientsPass:
 		return Result{Verdict: Verified, Basis: inventory.BasisClients, Message: ofClients}
@@ -106,8 +105,19 @@ func (t trial) weighSuccesses() Result {
 		return Result{Verdict: Verified, Basis: inventory.BasisProbes, Message: probes.String() + " (probes)"}
 	case t.Probes.Failure != nil:
 		return Result{Basis: t.probeBasis(), Message: fmt.Sprintf("it got too few requests, and probes failed (%s)", t.Probes.Failure)}
+	case t.Probes.Excused != nil:
+		return Result{Message: "it got too few requests"}
 	}
 	return Result{Message: "it got too few requests, and could not be probed"}
+}
+
+// doProbesPass reports whether the new side passed its last probe, and most of those before.
+func (t trial) doProbesPass() bool {
+	last := lately(t.Probes.New, 1)
+	if last.Requests == 0 || t.Probes.Excused != nil {
+		return false
+	}
+	return last.Failures == 0 && lately(t.Probes.New, manyRequests).Ratio() < FailingRatio
 }
 
 func (t trial) probeBasis() inventory.Basis {
@@ -146,8 +156,8 @@ func (t trial) describe(c comparison, hasOld bool) string {
 }
 
 func (t trial) describePaths() string {
-	if len(t.New.FailingPaths) == 0 || total(t.New.Clients).Failures == 0 {
+	if total(t.New.Clients).Failures == 0 {
 		return ""
 	}
-	return ", mostly at " + strings.Join(t.New.FailingPaths, ", ")
+	return verdict.DescribePaths(t.New.FailingPaths)
 }

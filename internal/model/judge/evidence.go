@@ -58,7 +58,8 @@ type Rules struct {
 	ReadyTime time.Duration
 	// FirstClientTime is how long the result waits for a client of the new side while the old side has some.
 	FirstClientTime time.Duration
-	// HangTime is how long requests that hang take to become failures, and so how long open requests postpone the result.
+	// HangTime is how long requests that hang take to become failures, and so how long a side with mostly open requests postpones
+	// the result.
 	HangTime time.Duration
 	// Patience is how long a sample that is too small postpones the result.
 	Patience time.Duration

@@ -112,7 +112,7 @@ func (t trial) rejectByProbes(probes comparison) Result {
 	}
 
 	message := t.describeProbes(probes)
-	if served := clients.latest.Requests - clients.latest.Failures; served > clients.latest.Failures && !t.HasChecks && !t.isStalling() {
+	if served := clients.latest.Requests - clients.latest.Failures; served > clients.latest.Failures && !t.HasChecks && !t.isFailureHidden() {
 		message += fmt.Sprintf("; its good responses to clients (%d) are too few to outweigh the probes", served)
 	}
 	return Result{Verdict: Bad, Basis: t.probeBasis(), Message: message}
@@ -151,7 +151,7 @@ func (t trial) mayProbesReject() bool {
 	switch {
 	case !t.hasPassed(t.ReadyTime), t.doClientsOutweighProbes():
 		return false
-	case t.HasChecks, t.Role == Ahead, t.isStalling(), t.hasPassed(t.Patience):
+	case t.HasChecks, t.Role == Ahead, t.isFailureHidden(), t.hasPassed(t.Patience):
 		return true
 	}
 
@@ -164,7 +164,7 @@ func (t trial) mayProbesReject() bool {
 
 // doClientsOutweighProbes reports whether enough clients get good responses to make a guessed probe irrelevant.
 func (t trial) doClientsOutweighProbes() bool {
-	if t.HasChecks || t.isStalling() {
+	if t.HasChecks || t.isFailureHidden() {
 		return false
 	}
 	needed := int64(manyRequests)
@@ -175,9 +175,11 @@ func (t trial) doClientsOutweighProbes() bool {
 	return latest.Requests >= needed && latest.Ratio() < FailingRatio
 }
 
-// isStalling reports whether the last probe's response stalled, which the clients' counts show as a success.
-func (t trial) isStalling() bool {
-	return errors.Is(t.Probes.Failure, verdict.ErrStalled) && lately(t.Probes.New, 1).Failures > 0
+// isFailureHidden reports whether the last probe failed in a way that the clients' counts show as a success.
+func (t trial) isFailureHidden() bool {
+	_, isLoop := errors.AsType[verdict.RedirectLoop](t.Probes.Failure)
+	isHidden := isLoop || errors.Is(t.Probes.Failure, verdict.ErrStalled)
+	return isHidden && lately(t.Probes.New, 1).Failures > 0
 }
 
 // isOldWorseForClients reports whether a return to the old side would fail more clients.

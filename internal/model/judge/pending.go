@@ -18,7 +18,7 @@ func (t trial) awaitFirstEvidence() (Result, bool) {
 
 // awaitSample is the rest of the third rule.
 func (t trial) awaitSample() (Result, bool) {
-	if t.isOldBroken() { // any wait would cost requests
+	if t.isOldBroken() || t.isOldWorseForClients() { // any wait would cost requests
 		return Result{}, false
 	}
 	for _, wait := range []func() (Result, bool){t.awaitRequests, t.awaitProbes, t.awaitResponses, t.awaitFirstClient} {
@@ -92,7 +92,7 @@ func (t trial) awaitResponses() (Result, bool) {
 		return Result{}, false
 	}
 	end := t.Patience
-	if t.New.Open >= minFailures {
+	if t.New.Open >= minFailures && t.worstCase().Ratio() >= grossRatio {
 		end = t.HangTime
 	}
 	what := fmt.Sprintf("responses, because %d requests %s have had none", t.New.Open+t.New.Abandoned, t.Names.New)
@@ -107,8 +107,13 @@ func (t trial) hasMoreOpen() bool {
 	if latest <= old || latest+old <= t.Before.Open {
 		return false
 	}
-	worst := total(t.New.Clients).Add(verdict.Counts{Requests: latest, Failures: latest})
-	return worst.Ratio() > t.MaxErrorRate
+	return t.worstCase().Ratio() > t.MaxErrorRate
+}
+
+// worstCase returns the counts of the new side if all of its unanswered requests fail.
+func (t trial) worstCase() verdict.Counts {
+	unanswered := t.New.Open + t.New.Abandoned
+	return total(t.New.Clients).Add(verdict.Counts{Requests: unanswered, Failures: unanswered})
 }
 
 // awaitFirstClient waits while slow start has kept all clients away from the new side.

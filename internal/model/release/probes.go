@@ -77,11 +77,12 @@ func (w *Watch) observeProbes() {
 
 func (w *Watch) haveAllProbesFailed() bool { return w.probes.New.Since(time.Time{}).Ratio() == 1 }
 
-// enforcedChecks returns which declared checks a rollout must pass even if they failed before it: all of them if it has a new image.
+// enforcedChecks returns which declared checks a rollout must pass even if they failed before it: those that it sets, and
+// all if it has a new image.
 func enforcedChecks(st *inventory.State, p *inventory.Pool, r *inventory.Rollout) func(path string) bool {
 	stable := st.Generation(p.Name, r.Stable)
 	hasNewImage := IsInProgress(r) && (stable == nil || imageOf(&stable.Template) != imageOf(&p.Template))
-	return func(string) bool { return hasNewImage }
+	return func(path string) bool { return hasNewImage || (IsInProgress(r) && slices.Contains(r.NewChecks, path)) }
 }
 
 // imageOf returns the image that has a template's application.

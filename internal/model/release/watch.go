@@ -54,6 +54,8 @@ type Watch struct {
 	size    int       // the desired size when the watch began
 	clients verdict.Comparison
 	rules   judge.Rules
+	// failingPaths are those of the new droplets.
+	failingPaths []string
 	// errorPercent is the share of requests that failed before the rollout.
 	errorPercent int
 	// open, oldOpen and openBefore are the requests that await a response: of the new droplets, of the old ones, and the most that the
@@ -102,6 +104,7 @@ func (w *Watch) Observe(st *inventory.State, p *inventory.Pool, now time.Time) *
 		samples[node] = splitSample(st, r, of.Pools[p.Name])
 	}
 	w.clients = w.clients.Observe(now, samples)
+	w.failingPaths = verdict.FailingPaths(st, p.Name, func(generation int64) bool { return isNewSample(st, r, generation) })
 	w.observeOpen(samples)
 	w.observeStartups(st, p, now)
 	return w
@@ -153,7 +156,7 @@ func splitSample(st *inventory.State, r *inventory.Rollout, sample inventory.Poo
 	latest := map[int64]inventory.GenerationSample{}
 	old := map[int64]inventory.GenerationSample{}
 	for generation, counts := range sample.Generations {
-		if IsNew(st, r, &inventory.Droplet{Generation: generation, IsOnTrial: generation == TrialGeneration}) {
+		if isNewSample(st, r, generation) {
 			latest[generation] = counts
 		} else {
 			old[generation] = counts
@@ -164,6 +167,11 @@ func splitSample(st *inventory.State, r *inventory.Rollout, sample inventory.Poo
 		oldKey: analysis.Total(inventory.PoolSample{Generations: old}),
 	}
 	return sample
+}
+
+// isNewSample reports whether a generation in the nodes' samples is that of new droplets.
+func isNewSample(st *inventory.State, r *inventory.Rollout, generation int64) bool {
+	return IsNew(st, r, &inventory.Droplet{Generation: generation, IsOnTrial: generation == TrialGeneration})
 }
 
 // observeOpen counts the open requests in the nodes' totals, which include those from under an earlier leader.
@@ -190,6 +198,7 @@ func (w *Watch) evidence() judge.Evidence {
 		Probes:    w.probes,
 		IsProbing: !w.hasProbeResult && w.series.AwaitsNew(),
 	}
+	e.New.FailingPaths = w.failingPaths
 	if w.errorPercent > 0 {
 		e.Before.Clients = verdict.Counts{Requests: 100, Failures: int64(w.errorPercent)}
 	}

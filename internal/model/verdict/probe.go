@@ -17,6 +17,11 @@ const (
 // HAProxy cannot tell it from an idle event stream.
 var ErrStalled = errors.New("the response stalled")
 
+// RedirectLoop is the failure of a probe whose redirects never end. Samples count each of those responses as a success.
+type RedirectLoop string
+
+func (e RedirectLoop) Error() string { return string(e) }
+
 // ClientError is the status of a 4xx response to a probe. It may be the application's usual response, so only a comparison can judge it.
 type ClientError int
 

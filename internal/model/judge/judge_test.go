@@ -1,0 +1,141 @@
+package judge
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/doproxy/doproxy/internal/model/probing"
+	"github.com/doproxy/doproxy/internal/model/verdict"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+var began = time.Unix(1_800_000_000, 0)
+
+// steady returns a window with the same counts every 2 s.
+func steady(period time.Duration, requests, failures int64) (w verdict.Window) {
+	for at := 2 * time.Second; at <= period; at += 2 * time.Second {
+		w = w.Add(began.Add(at), verdict.Counts{Requests: requests, Failures: failures})
+	}
+	return w
+}
+
+func counts(requests, failures int64) verdict.Counts {
+	return verdict.Counts{Requests: requests, Failures: failures}
+}
+
+// change is a row of the tests.
+type change struct {
+	Evidence
+
+	rules func(*Rules)
+	age   time.Duration // a minute by default
+}
+
+func (c change) judge() Result {
+	rules := Rules{MaxErrorRate: 0.25, FirstClientTime: 70 * time.Second, HangTime: 90 * time.Second, Patience: 5 * time.Minute}
+	if c.rules != nil {
+		c.rules(&rules)
+	}
+	if c.age == 0 {
+		c.age = time.Minute
+	}
+	c.Began = began
+	return Change(c.Evidence, rules, began.Add(c.age))
+}
+
+func as(role Role) func(*Rules) { return func(r *Rules) { r.Role = role } }
+
+func withChecks(r *Rules) { r.HasChecks = true }
+
+var (
+	works     = Side{Clients: steady(time.Minute, 10, 0)}
+	fails     = Side{Clients: steady(time.Minute, 10, 10)}
+	failsSome = Side{Clients: steady(time.Minute, 10, 4)}
+	failsOne  = Side{Clients: steady(2*time.Second, 2, 1)}
+
+	passing = probing.Evidence{Before: counts(1, 0), New: steady(6*time.Second, 3, 0)}
+	failing = probing.Evidence{
+		Before: counts(1, 0), New: steady(time.Minute, 1, 1), Old: steady(time.Minute, 1, 0), Failure: errors.New("GET /: status 500"),
+	}
+)
+
+func TestVerdicts(t *testing.T) {
+	halfBefore := Before{Clients: counts(100, 45)}
+	looping := failing
+	looping.Failure = verdict.RedirectLoop("a redirect loop")
+	alwaysFailing := probing.Evidence{Before: counts(5, 5), New: failing.New, Old: failing.New, Failure: failing.Failure}
+
+	for name, tc := range map[string]struct {
+		change
+		want Verdict
+	}{
+		"both work":            {change{Evidence: Evidence{New: works, Old: works}}, Verified},
+		"no evidence":          {change{age: time.Hour}, Unverified},
+		"the new side fails":   {change{Evidence: Evidence{New: fails, Old: works, Probes: passing}}, Bad},
+		"above the limit":      {change{Evidence: Evidence{New: failsSome, Old: works}}, Bad},
+		"below the limit":      {change{Evidence: Evidence{New: failsSome, Old: works}, rules: func(r *Rules) { r.MaxErrorRate = 0.6 }}, Unverified},
+		"both begin to fail":   {change{Evidence: Evidence{New: fails, Old: fails}}, Outage},
+		"down before":          {change{Evidence: Evidence{New: fails, Old: fails, Before: Before{Clients: counts(100, 100)}}}, Unverified},
+		"failures have moved":  {change{Evidence: Evidence{New: fails, Old: works, Before: halfBefore}}, Unverified},
+		"one failure":          {change{Evidence: Evidence{New: failsOne, Old: works, Probes: passing}}, Pending},
+		"one failure, in time": {change{Evidence: Evidence{New: failsOne, Old: works, Probes: passing}, age: time.Hour}, Verified},
+		"a rollback":           {change{Evidence: Evidence{New: fails, Old: works}, rules: as(Reported)}, Unverified},
+
+		"worse than before": {change{Evidence: Evidence{New: fails, Before: Before{Clients: counts(50, 0)}}, rules: as(Instead)}, Bad},
+		"a first release":   {change{Evidence: Evidence{New: fails}, rules: as(Instead)}, Unverified},
+
+		"open on the new side":  {change{Evidence: Evidence{New: Side{Open: 6}, Old: works, Probes: passing}}, Pending},
+		"open on both sides":    {change{Evidence: Evidence{New: Side{Open: 6}, Old: Side{Open: 6}, Probes: passing}}, Verified},
+		"as many open as ever":  {change{Evidence: Evidence{New: Side{Open: 4}, Before: Before{Open: 4}, Probes: passing}}, Verified},
+		"open beyond the wait":  {change{Evidence: Evidence{New: Side{Open: 6}, Probes: passing}, age: time.Hour}, Unverified},
+		"no client reaches it":  {change{Evidence: Evidence{Old: works, Probes: passing}}, Pending},
+		"only probes fail":      {change{Evidence: Evidence{Probes: failing}}, Bad},
+		"clients may disagree":  {change{Evidence: Evidence{Old: works, Probes: failing}}, Pending},
+		"clients disagree":      {change{Evidence: Evidence{New: works, Old: works, Probes: failing}}, Verified},
+		"a redirect loop":       {change{Evidence: Evidence{New: works, Old: works, Probes: looping}}, Bad},
+		"probes always failed":  {change{Evidence: Evidence{Probes: alwaysFailing}}, Unverified},
+		"still starting":        {change{Evidence: Evidence{Probes: failing}, rules: func(r *Rules) { r.ReadyTime = time.Hour }}, Pending},
+		"a check fails":         {change{Evidence: Evidence{New: works, Old: works, Probes: failing}, rules: withChecks}, Bad},
+		"the old side is worse": {change{Evidence: Evidence{New: works, Old: failsSome, Probes: failing}, rules: withChecks, age: 70 * time.Second}, Unverified},
+	} {
+		if got := tc.judge(); got.Verdict != tc.want {
+			t.Errorf("%s: got %s (%s), want %s", name, got.Verdict, got.Message, tc.want)
+		}
+	}
+}
+
+func TestResultNamesItsBasis(t *testing.T) {
+	notFound := passing
+	notFound.ClientError = verdict.ClientError(404)
+	brokenAPI := fails
+	brokenAPI.FailingPaths = []string{"/api/orders"}
+
+	for name, tc := range map[string]struct {
+		change
+		basis inventory.Basis
+		part  string
+	}{
+		"checks":        {change{Evidence: Evidence{Probes: passing}, rules: withChecks}, inventory.BasisChecks, "checks passed"},
+		"clients":       {change{Evidence: Evidence{New: works, Probes: passing}}, inventory.BasisClients, "0 of 300"},
+		"probes":        {change{Evidence: Evidence{Probes: passing}}, inventory.BasisProbes, "0 of 9"},
+		"client errors": {change{Evidence: Evidence{Probes: notFound}}, inventory.BasisClientErrors, "rollout.checks"},
+		"failing paths": {change{Evidence: Evidence{New: brokenAPI, Old: works}}, inventory.BasisClients, "/api/orders"},
+	} {
+		got := tc.judge()
+		if got.Basis != tc.basis {
+			t.Errorf("%s: got the basis %q, want %q", name, got.Basis, tc.basis)
+		}
+		if !strings.Contains(got.Message, tc.part) {
+			t.Errorf("%s: got %q, want %q in it", name, got.Message, tc.part)
+		}
+	}
+}
+
+func TestWaitHasAnEnd(t *testing.T) {
+	got := change{Evidence: Evidence{New: failsOne, Old: works}}.judge()
+	if want := began.Add(5 * time.Minute); !got.Until.Equal(want) {
+		t.Errorf("got a wait until %s, want %s", got.Until, want)
+	}
+}

@@ -1,0 +1,130 @@
+package releases_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/doproxy/doproxy/cloud/dosim"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+const checksOrders = "min: 2, rollout: {checks: [{path: /orders}]}"
+
+// failsBesideHome passes the guessed probe and health checks of /, and fails every other request.
+var failsBesideHome = dosim.Behaviour{ErrorRate: 1, HealthPath: "/"}
+
+// checkedAtHome returns the pool shop with a health check of /.
+func checkedAtHome(keys string) string { return strings.Replace(shop(keys), "/health", "/", 1) }
+
+func TestErrorRateDecidesARelease(t *testing.T) {
+	for name, tc := range map[string]struct {
+		keys    string
+		rate    float64
+		exit    int
+		output  string
+		serving string
+	}{
+		"above the default limit": {"min: 2", 0.38, 5, "most often at /cart", "v1"},
+		"below a declared limit":  {"min: 2, rollout: {max_error_rate: 60%}", 0.38, 4, "unverified", "v2"},
+		"worse, below the limit":  {"min: 2", 0.15, 4, "on the old ones", "v2"},
+		"above a strict limit":    {"min: 2, rollout: {max_error_rate: 5%}", 0.15, 5, "was rolled back", "v1"},
+		"rare errors":             {"min: 2", 0.005, 0, "Success", "v2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, shop(tc.keys), func(s site) {
+				s.script("shop", "v2", dosim.Behaviour{ErrorRate: tc.rate})
+				defer s.startPatientClients(time.Second/12, "/cart")()
+
+				s.expect(tc.exit, "deploy shop shop:v2 --require-verified", tc.output)
+				time.Sleep(5 * time.Second)
+				s.wantList("serving", s.serving(), tc.serving, tc.serving)
+			})
+		})
+	}
+}
+
+func TestDeclaredCheckKeepsClientsFromABadRelease(t *testing.T) {
+	run(t, checkedAtHome(checksOrders), func(s site) {
+		s.script("shop", "v2", failsBesideHome)
+		defer s.startPatientClients(time.Second/10, "/")() // their successes must not outweigh the check
+		s.expect(0, "deploy shop shop:v2 --no-wait")
+
+		if got := timeWith("v2", 2*time.Minute, s.serving); got > 0 {
+			t.Errorf("v2 was in service for %s, want never", got)
+		}
+		s.expect(0, "rollout history shop", "/orders", "status 500")
+	})
+}
+
+func TestDeclaredCheckReplacesTheGuessedProbe(t *testing.T) {
+	run(t, strings.Replace(shop(checksOrders), "/health", "/orders", 1), func(s site) {
+		s.script("shop", "v2", dosim.Behaviour{ErrorRate: 1, HealthPath: "/orders"})
+		s.expect(0, "deploy shop shop:v2 --require-verified", "Success")
+
+		if got := s.State().Rollouts.Get("shop").Guard.Basis; got != inventory.BasisChecks {
+			t.Errorf("got the basis %q, want %q", got, inventory.BasisChecks)
+		}
+	})
+}
+
+func TestCheckThatFailedBefore(t *testing.T) {
+	rotated := func(pool string) string { return strings.Replace(pool, "DB: original", "DB: rotated", 1) }
+	for name, tc := range map[string]struct {
+		before, after string
+		exit          int
+		output        string
+	}{
+		"other settings": {checkedAtHome(checksOrders), rotated(checkedAtHome(checksOrders)), 0, "already failed before"},
+		"a new check":    {checkedAtHome("min: 2"), rotated(checkedAtHome(checksOrders)), 5, "/orders"},
+		"a new image":    {checkedAtHome(checksOrders), strings.Replace(checkedAtHome(checksOrders), "v1", "v2", 1), 5, "/orders"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, tc.before, func(s site) {
+				s.script("shop", "v1", failsBesideHome)
+				s.script("shop", "v2", failsBesideHome)
+				s.expect(tc.exit, "apply -f "+s.file("pools:\n"+tc.after), tc.output)
+			})
+		})
+	}
+}
+
+func TestCheckUndoesNoChangeToAPoolThatIsDown(t *testing.T) {
+	run(t, checkedAtHome(checksOrders), func(s site) {
+		s.script("shop", "v1", failsBesideHome)
+		s.script("shop", "v2", failsBesideHome)
+		defer s.startPatientClients(time.Second/5, "/cart")()
+		time.Sleep(30 * time.Second)
+
+		s.expect(0, "deploy shop shop:v2", "unverified")
+		s.wantList("serving", s.serving(), "v2", "v2")
+	})
+}
+
+func TestKeptDropletsAreAWayBack(t *testing.T) {
+	for name, tc := range map[string]struct {
+		kept    dosim.Behaviour
+		exit    int
+		serving string
+	}{
+		"they work":                   {works, 5, "v1"},
+		"a migration has broken them": {failsAll, 0, "v2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, shop("min: 2"), func(s site) {
+				defer s.startPatientClients(time.Second/10, "/cart")()
+				s.expect(0, "deploy shop shop:v2 --no-wait")
+				s.awaitVersions("v1", "v1", "v2", "v2")
+				s.awaitVersions("v2", "v2")
+				s.script("shop", "v2", dosim.Behaviour{ErrorRate: 0.45})
+				time.Sleep(10 * time.Second)
+				s.script("shop", "v1", tc.kept)
+
+				s.expect(tc.exit, "rollout status shop --follow")
+				time.Sleep(10 * time.Second)
+				s.wantList("serving", s.serving(), tc.serving, tc.serving)
+				s.expect(0, "events", "restarted, because requests to the new droplets fail")
+			})
+		})
+	}
+}
