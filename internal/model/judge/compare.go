@@ -111,6 +111,9 @@ func (r responses) blames(c comparison) bool {
 	if r.isLimitAbsolute {
 		return true
 	}
+	if r.hasOld && c.old.Failures > 0 && c.old.Requests < manyRequests { // it may have been lucky
+		return false
+	}
 	isClearlyMore := above(c.latest, c.old) >= clearOfOld && !isSimilar(c.old.Ratio(), c.latest.Ratio())
 	return isClearlyMore && !r.haveFailuresMoved(c)
 }

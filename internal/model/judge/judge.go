@@ -208,5 +208,8 @@ func (t trial) isOldBroken() bool {
 		isShownByClients := total(t.New.Clients).Requests > total(t.New.Clients).Failures
 		return !doProbesPass || isShownByClients
 	}
+	if t.HasChecks { // the old side may merely lack their paths
+		return false
+	}
 	return doProbesFail && clients.Counts.Requests == clients.Counts.Failures
 }
