@@ -119,11 +119,11 @@ func TestKeptDropletsAreAWayBack(t *testing.T) {
 				s.script("shop", "v2", dosim.Behaviour{ErrorRate: 0.45})
 				time.Sleep(10 * time.Second)
 				s.script("shop", "v1", tc.kept)
+				s.awaitVersions("v1", "v1", "v2", "v2")
 
 				s.expect(tc.exit, "rollout status shop --follow")
 				time.Sleep(10 * time.Second)
 				s.wantList("serving", s.serving(), tc.serving, tc.serving)
-				s.expect(0, "events", "restarted, because requests to the new droplets fail")
 			})
 		})
 	}

@@ -135,3 +135,17 @@ func restoredSurge(p *draft.Pool, size int) int {
 	}
 	return p.Count().Staying - size
 }
+
+// countRestarting counts the kept droplets that start again to be compared with the new ones. They are above the pool's size on purpose.
+func countRestarting(p *draft.Pool) (n int) {
+	if !p.IsRolling() || p.IsRestoring() {
+		return 0
+	}
+	for _, m := range p.Droplets() {
+		isRestored := m.RestoredBy == p.Rollout().Generation && !p.IsLatest(m)
+		if isRestored && m.IsStaying() && m.Phase == inventory.Booting {
+			n++
+		}
+	}
+	return n
+}

@@ -224,7 +224,7 @@ func (demand Demand) surplusAbove(p *draft.Pool) int {
 	if demand.target.ResizeFrom > desired && p.IsRolling() {
 		extra = desired
 	}
-	return max(desired, demand.target.ResizeFrom) + max(demand.surge, min(extra, p.CountLatest(nil)))
+	return max(desired, demand.target.ResizeFrom) + max(demand.surge, min(extra, p.CountLatest(nil))) + countRestarting(p)
 }
 
 // clearScaleInAllowance clears the allowance once there is no surplus, and the restore mark once every droplet is recorded.

@@ -145,7 +145,10 @@ func (r responses) mayBeWorse(now time.Time, limit float64) bool {
 
 // findOutage returns the latest requests of both sides, if both have begun to fail most of them.
 func (r responses) findOutage(now time.Time) (comparison, bool) {
-	latest := down.Judge(r.latest, now)
+	gross := down
+	gross.Ratio = grossRatio
+	gross.MinIntervals = minIntervals
+	latest := gross.Judge(r.latest, now)
 	if latest.Verdict != verdict.Bad {
 		return comparison{}, false
 	}

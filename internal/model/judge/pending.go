@@ -18,6 +18,9 @@ func (t trial) awaitFirstEvidence() (Result, bool) {
 
 // awaitSample is the rest of the third rule.
 func (t trial) awaitSample() (Result, bool) {
+	if result, matches := t.awaitBreakdown(); matches {
+		return result, true
+	}
 	if t.isOldBroken() || t.isOldWorseForClients() { // any wait would cost requests
 		return Result{}, false
 	}
@@ -27,6 +30,16 @@ func (t trial) awaitSample() (Result, bool) {
 		}
 	}
 	return Result{}, false
+}
+
+// awaitBreakdown waits while the new side's last requests fail as they did not before, which may be the start of an outage of both sides.
+func (t trial) awaitBreakdown() (Result, bool) {
+	last := lately(t.New.Clients, minRequests)
+	hasBrokenDown := last.Failures > 1 && last.Ratio() >= grossRatio && !isSimilar(t.Before.Clients.Ratio(), last.Ratio())
+	if t.Role != Beside || !hasBrokenDown || t.clients().haveFailuresMoved(t.clients().since(time.Time{}, t.MaxErrorRate)) {
+		return Result{}, false
+	}
+	return t.waitUntil(t.Patience, inventory.BasisClients, "more requests, because the last ones have failed"+t.describePaths())
 }
 
 // awaitReport lets failures that have just begun become enough to say whether the new side is down.

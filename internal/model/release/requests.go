@@ -71,13 +71,14 @@ func (m *machine) judgeRequests() Decision {
 	outage := m.Rollout.Outage
 	isInOutage := outage != nil && Reason(outage.Reason) != Unhealthy
 	isUninformed := !m.hasPassed(m.informedAt()) || evidence.IsProbing
+	mayStillFail := decision.Verdict == Pending && w.isFailing()
 	mayBlame := !m.IsFrozen && m.isAnyNewUp() // judgeHealth decides about droplets that are down
 	switch {
 	case decision.isFailing() && !mayBlame:
 		return Decision{Verdict: Pending}
 	case decision.isFailing():
 		return decision
-	case isInOutage && (isUninformed || w.areBothFailing()): // as for a new leader, which has little evidence yet
+	case isInOutage && (isUninformed || mayStillFail): // as for a new leader, which has little evidence yet
 		return Decision{Verdict: Outage, Reason: Reason(outage.Reason), Message: outage.Message}
 	case outage != nil: // the watch starts again after an outage
 		return Decision{Verdict: Pending}

@@ -213,13 +213,6 @@ func (w *Watch) isFailing() bool {
 	return hasJustFailed(w.clients.Subject) || hasJustFailed(w.probes.New)
 }
 
-// areBothFailing reports whether the last requests or probes failed on both sides, or on the new one before the old one has had any.
-func (w *Watch) areBothFailing() bool {
-	isOldUntried := len(w.clients.Baseline)+len(w.probes.Old) == 0
-	isOldFailing := hasJustFailed(w.clients.Baseline) || hasJustFailed(w.probes.Old)
-	return w.isFailing() && (isOldFailing || isOldUntried)
-}
-
 func hasJustFailed(w verdict.Window) bool {
 	return len(w) > 0 && w[len(w)-1].Ratio() >= judge.FailingRatio
 }
