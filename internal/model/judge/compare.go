@@ -131,12 +131,18 @@ func (r responses) haveFailuresMoved(c comparison) bool {
 
 // mayBeWorse reports whether the new side has more failures than the old one, and too few requests to show that it keeps the limit.
 func (r responses) mayBeWorse(now time.Time, limit float64) bool {
+	if all := r.since(time.Time{}, limit); all.isRepeated() && r.haveFailuresMoved(all) {
+		return false
+	}
+	usual := r.before.Ratio()
+	if r.hasOld {
+		usual = max(usual, total(r.old).Ratio())
+	}
+
 	for _, start := range []time.Time{{}, now.Add(-RecentSpan), now.Add(-down.Span)} {
 		c := r.since(start, limit)
-		isOldFlawless := c.old.Failures == 0
-		hasMore := c.latest.Failures > 0 && (isOldFlawless || above(c.latest, c.old) >= slightly)
-		hasMoved := c.isRepeated() && r.haveFailuresMoved(c)
-		if hasMore && !hasMoved && aboveLimit(c.latest, limit) > -clearOfLimit {
+		hasMore := c.old.Failures == 0 || above(c.latest, c.old) >= slightly
+		if hasMore && !isSimilar(usual, c.latest.Ratio()) && aboveLimit(c.latest, limit) > -clearOfLimit {
 			return true
 		}
 	}

@@ -112,12 +112,12 @@ func (t trial) awaitResponses() (Result, bool) {
 	return t.waitUntil(end, inventory.BasisClients, what)
 }
 
-// hasMoreOpen reports whether the new side would exceed the limit if its unanswered requests failed, and has more of them than the old
-// side and than the whole pool had before.
+// hasMoreOpen reports whether the new side would exceed the limit if its unanswered requests failed, and has over twice as many of them
+// as the old side, and more than the whole pool had before.
 func (t trial) hasMoreOpen() bool {
 	latest := t.New.Open + t.New.Abandoned
 	old := t.Old.Open + t.Old.Abandoned
-	if latest <= old || latest+old <= t.Before.Open {
+	if latest <= 2*old || latest+old <= t.Before.Open {
 		return false
 	}
 	return t.worstCase().Ratio() > t.MaxErrorRate
