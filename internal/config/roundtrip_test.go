@@ -156,6 +156,10 @@ func drawRollout(t *rapid.T) *inventory.RolloutPolicy {
 		MaxUnavailable: new(amount("unavailable", 0, 100)), MinHealthyTime: anyDuration(t, "healthy time", time.Second, 9*time.Minute),
 		HealthyDeadline: anyDuration(t, "healthy deadline", 10*time.Minute, time.Hour), WeightRamp: anyDuration(t, "ramp", time.Second, time.Hour),
 	}
+	r.MaxErrorRate = rapid.SampledFrom([]string{"", "25%", "2.5%"}).Draw(t, "error rate")
+	if rapid.Bool().Draw(t, "checks") {
+		r.Checks = &[]inventory.RolloutCheck{{Path: "/"}, {Path: "/search?q=a%20b", Status: "200"}}
+	}
 	if rapid.Bool().Draw(t, "canary") {
 		r.Canary = &inventory.Canary{Droplets: amount("canaries", 1, 99), Duration: anyDuration(t, "duration", 10*time.Second, 29*time.Minute),
 			MinRequests: rapid.IntRange(0, 1e9).Draw(t, "requests"), Deadline: anyDuration(t, "deadline", 30*time.Minute, time.Hour)}
