@@ -114,8 +114,9 @@ func (s *PoolSpec) maxErrorRateText() string {
 }
 
 // WithMaxErrorRate fills in the rollout.max_error_rate that a specification omits: that of the stored pool, or the default if the pool is
-// new. An older pool gets none, and so keeps its limit. A pool that was rebuilt from its droplets' tags counts as new.
-func (s *State) WithMaxErrorRate(spec PoolSpec) PoolSpec {
+// new. An older pool gets none, and so keeps its limit. A pool that was rebuilt from its droplets' tags counts as new, and one from a
+// backup does not.
+func (s *State) WithMaxErrorRate(spec PoolSpec, isRestore bool) PoolSpec {
 	if spec.Worker || spec.maxErrorRateText() != "" {
 		return spec
 	}
@@ -125,7 +126,8 @@ func (s *State) WithMaxErrorRate(spec PoolSpec) PoolSpec {
 	if stored != nil {
 		rate = stored.maxErrorRateText()
 	}
-	if isNew := stored == nil || stored.AwaitsSpec(); isNew && s.IsKnownToAll(errorRateFeature) {
+	isNew := stored == nil || stored.AwaitsSpec()
+	if isNew && !isRestore && s.IsKnownToAll(errorRateFeature) {
 		rate = cmp.Or(rate, newPoolErrorRate)
 	}
 	if rate == "" {

@@ -77,6 +77,8 @@ func TestWithMaxErrorRate(t *testing.T) {
 		node   *Node
 		spec   PoolSpec
 		want   float64
+
+		isRestore bool
 	}{
 		"a new pool":              {spec: omitted, want: 0.25},
 		"a new pool with its own": {spec: withRate("2.5%"), want: 0.025},
@@ -85,6 +87,8 @@ func TestWithMaxErrorRate(t *testing.T) {
 		"a stored rate":           {stored: &Pool{PoolSpec: withRate("10%")}, spec: withRate(""), want: 0.1},
 		"another rate":            {stored: &Pool{PoolSpec: withRate("10%")}, spec: withRate("50%"), want: 0.5},
 		"a rebuilt pool":          {stored: &Pool{PoolSpec: omitted, Stopped: time.Unix(1, 0)}, spec: omitted, want: 0.25},
+		"a restored pool":         {isRestore: true, spec: omitted, want: 0.6},
+		"an older CLI's backup":   {isRestore: true, stored: &Pool{PoolSpec: withRate("10%")}, spec: omitted, want: 0.1},
 		"a worker":                {spec: PoolSpec{Name: "web", Worker: true}, want: 0.6},
 	} {
 		st := NewState()
@@ -96,7 +100,7 @@ func TestWithMaxErrorRate(t *testing.T) {
 		}
 
 		given := test.spec.maxErrorRateText()
-		p := Pool{PoolSpec: st.WithMaxErrorRate(test.spec)}
+		p := Pool{PoolSpec: st.WithMaxErrorRate(test.spec, test.isRestore)}
 		if got := p.MaxErrorRate(); got != test.want {
 			t.Errorf("%s: got %v, want %v", name, got, test.want)
 		}
@@ -108,7 +112,7 @@ func TestWithMaxErrorRate(t *testing.T) {
 
 func TestMaxErrorRateAllowsDowngrade(t *testing.T) {
 	st := NewState()
-	spec := st.WithMaxErrorRate(PoolSpec{Name: "web", Rollout: checksOf(RolloutCheck{Path: "/"})})
+	spec := st.WithMaxErrorRate(PoolSpec{Name: "web", Rollout: checksOf(RolloutCheck{Path: "/"})}, false)
 	st.Pools.Set("web", &Pool{PoolSpec: spec})
 
 	got := st.FeaturesBeyond(featureNumbers["pools/rollout.checks"] - 1)

@@ -158,8 +158,8 @@ func (e *Editor) PlanPool(ctx context.Context, st *inventory.State, asked *PoolR
 	if w.Result, err = e.Resolve(ctx, st, p, &w.Request, tx); err != nil {
 		return nil, err
 	}
-	if w.Deploy == nil && !w.IsRestore() {
-		w.Spec = st.WithMaxErrorRate(w.Spec)
+	if w.Deploy == nil {
+		w.Spec = st.WithMaxErrorRate(w.Spec, w.IsRestore())
 	}
 	w.Result.Warnings = append(w.Result.Warnings, w.warnings(st.Meta, p)...)
 	asked.Result = w.Result
