@@ -20,6 +20,10 @@ func RolloutOperation(m *pb.WatchRolloutResponse) *pb.Operation {
 		State: stateOf(r.GetPhase() == "complete"), Stages: []*pb.OperationStage{{Name: "updated", Count: r.GetUpdated(), Total: &r.Desired}},
 		Conditions: m.GetConditions(), StartTime: r.GetStartTime(), Details: &pb.Operation_Rollout{Rollout: m}}
 	op.Message += bootText(m.GetMoving())
+	op.Wait = r.GetWait()
+	if e := r.GetEvidence(); e != nil {
+		op.Evidence = []*pb.Evidence{e}
+	}
 	if r.GetPause() != nil {
 		op.State = pb.Operation_STATE_WAITING
 	}

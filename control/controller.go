@@ -82,6 +82,8 @@ type Group struct {
 type Report struct {
 	// Conditions are all that stand now.
 	Conditions []inventory.Condition
+	// Waits are those of the rollouts in progress.
+	Waits []inventory.Wait
 	// CloudError is why the controller cannot see what the cloud has; empty when it can.
 	CloudError string
 	// Incomplete says that conditions may be missing, since the cloud was not listed yet

@@ -68,6 +68,7 @@ func (r *reporter) publish(controller int, report Report, standing []inventory.C
 	part := &r.parts[controller]
 	part.complete = !report.Incomplete
 	part.Conditions, part.CloudError = standing, report.CloudError
+	part.Waits = report.Waits
 	if report.Usage != nil {
 		part.Usage, r.unrecorded = *report.Usage, report.Unrecorded
 	}
@@ -98,6 +99,7 @@ func (r *reporter) merged() (all inventory.Report, complete bool) {
 				all.Conditions = append(all.Conditions, c)
 			}
 		}
+		all.Waits = append(all.Waits, part.Waits...)
 		all.CloudError = cmp.Or(all.CloudError, part.CloudError)
 		all.Usage = cmp.Or(all.Usage, part.Usage)
 		if part.Prices != nil {

@@ -142,7 +142,7 @@ func (c *controller) plan(v control.View) control.Plan {
 func (c *controller) report(d Decision) *control.Report {
 	r := &control.Report{
 		CloudError: c.listError, Incomplete: c.facts.List == nil && c.listError == "",
-		Conditions: d.Conditions, Sizes: c.facts.ReportedSizes(), Verified: d.Verified, Differences: d.Differences,
+		Conditions: d.Conditions, Waits: d.waits, Sizes: c.facts.ReportedSizes(), Verified: d.Verified, Differences: d.Differences,
 	}
 	if why := c.facts.TokenError(); why != "" {
 		r.Conditions = append(r.Conditions, inventory.Condition{

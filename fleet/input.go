@@ -61,6 +61,7 @@ type Decision struct {
 	listTrust observe.ListTrust
 	// unrecorded are the droplets that may exist and have no record.
 	unrecorded []inventory.UnrecordedDroplet
+	waits      []inventory.Wait
 }
 
 func (in *Input) view() *observe.View {

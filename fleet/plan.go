@@ -60,7 +60,7 @@ func Plan(in Input) Decision {
 		Gets: queue.Gets, List: queue.List, Prices: queue.Prices, SSHKeys: queue.SSHKeys,
 
 		Next: notes.Next, Conditions: notes.SortedConditions(), Verified: verified, Differences: differences,
-		Usage: usage.Report(pools), counted: true, listTrust: view.ListTrust, unrecorded: observed.Unrecorded,
+		Usage: usage.Report(pools), counted: true, listTrust: view.ListTrust, unrecorded: observed.Unrecorded, waits: notes.Waits,
 	}
 }
 

@@ -296,7 +296,9 @@ type Report struct {
 	Node string `json:"node"`
 	// Conditions that stand now, by Key.
 	Conditions []Condition `json:"conditions,omitempty"`
-	Usage      Usage       `json:"usage"`
+	// Waits has at most one for each pool in a rollout.
+	Waits []Wait `json:"waits,omitempty"`
+	Usage Usage  `json:"usage"`
 	Sizes
 	CloudError string `json:"cloud_error,omitempty"`
 	// Unrecorded are for the next leader, whose first lists may lack them. They are sorted by name.

@@ -21,4 +21,9 @@ const (
 	BasisClients      Basis = "clients"    // the responses that clients got
 	BasisProbes       Basis = "probes"     // probes of a page that doproxy chose
 	BasisClientErrors Basis = "probes-4xx" // such probes, all of which got a 4xx response
+
+	// These two are shown for a rollout without a GuardResult, and never stored.
+
+	BasisRunning      Basis = "running"       // the containers of a worker keep running
+	BasisHealthChecks Basis = "health-checks" // rollout.guard is none
 )

@@ -14,6 +14,7 @@ import (
 // Notes collects a plan's conditions, and what it waits for. Stages only add to it.
 type Notes struct {
 	Conditions []inventory.Condition
+	Waits      []inventory.Wait
 	Next       time.Time // the earliest wake-up, or zero
 
 	NeedsPrices     bool

@@ -34,6 +34,9 @@ func Evaluate(pool *draft.Pool, evidence *Evidence, isAtLimit bool) (Target, *dr
 	}
 	step := release.Advance(o)
 	pool.Notes.Conditions = append(pool.Notes.Conditions, o.Watch.Conditions(o.Pool)...)
+	if step.Wait != nil {
+		pool.Notes.Waits = append(pool.Notes.Waits, *step.Wait)
+	}
 
 	p := pool.Propose()
 	p.Accept(step)

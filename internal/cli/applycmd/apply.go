@@ -320,6 +320,8 @@ type applyResult struct {
 	isDryRun bool
 	// operation is empty after a dry run, and with an older agent.
 	operation string
+	// evidence is filled in by the wait, which has a copy of the result. It is nil if nothing was sent.
+	evidence *[]*doproxyv1.Evidence
 }
 
 // hasChanges reports whether any pool or setting changed.
@@ -340,7 +342,8 @@ func (a applyResult) json(dryRun bool) any {
 		DryRun   bool `json:"dry_run"`
 		Applied  any  `json:"applied"`
 		Settings any  `json:"settings"`
-	}{dryRun, output.ProtoList(a.pools), output.OrNull(a.settings)}
+		Evidence any  `json:"evidence"`
+	}{dryRun, output.ProtoList(a.pools), output.OrNull(a.settings), output.ProtoList(*cmp.Or(a.evidence, new([]*doproxyv1.Evidence)))}
 }
 
 // applyAll applies or validates all requests in one call. With an error, it returns the results received before it.
@@ -360,7 +363,7 @@ func applyAll(s *session.Session, reqs []*doproxyv1.ApplyRequest, validate bool)
 	if !validate && client.DoubtOf(err) != nil {
 		err = s.FailUncertain("doproxy events", err)
 	}
-	done := applyResult{etags: map[string]string{}, hasDesired: map[string]bool{}, isDryRun: validate}
+	done := applyResult{etags: map[string]string{}, hasDesired: map[string]bool{}, isDryRun: validate, evidence: new([]*doproxyv1.Evidence)}
 	for _, req := range reqs { // in the order of the file
 		name := objectName(req)
 		answer := answers[name]

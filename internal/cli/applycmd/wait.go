@@ -123,7 +123,7 @@ func showPools(s *session.Session, c *progress.Change, done applyResult) error {
 	for _, res := range done.pools {
 		pool := output.PoolID(output.Sanitize(res.GetPool().GetName()))
 		s.Op = strings.TrimSuffix(verb, " "+pool) + " " + pool // a command whose only argument is the pool has named it
-		printer := stepPrinter{s: s, change: c, res: res}
+		printer := stepPrinter{s: s, change: c, res: res, evidence: done.evidence}
 		for c.Next() != nil && c.Next().GetPool() == pool {
 			if err := printer.showNext(); err != nil {
 				return err
@@ -140,6 +140,8 @@ type stepPrinter struct {
 	s      *session.Session
 	change *progress.Change
 	res    *doproxyv1.PoolChange
+	// evidence is that of the whole command.
+	evidence *[]*doproxyv1.Evidence
 	// rollout is the pool's own, between its end and that of the wait for the droplets. A brief view has one result for both, which
 	// isWithheld until then.
 	rollout    *doproxyv1.Rollout
@@ -152,6 +154,7 @@ func (p *stepPrinter) showNext() error {
 	if err != nil {
 		return err
 	}
+	*p.evidence = change.MergeEvidence(*p.evidence, last.GetEvidence())
 	switch change.Kind(step.GetKind()) {
 	case change.Note:
 		p.s.Print(step.GetSubject() + "\n")
@@ -179,7 +182,7 @@ func (p *stepPrinter) printRelease(step *doproxyv1.OperationStep, last *doproxyv
 	case p.s.Style.Brief && step.GetSubject() == step.GetPool():
 		p.isWithheld = true
 	default:
-		progress.ShowRolledOut(p.s, r)
+		progress.ShowRolledOut(p.s, r, step.GetSubject() != step.GetPool())
 	}
 }
 
@@ -190,7 +193,7 @@ func (p *stepPrinter) printPool(pool string) error {
 	}
 	switch {
 	case p.isWithheld:
-		progress.ShowRolledOut(p.s, p.rollout)
+		progress.ShowRolledOut(p.s, p.rollout, true)
 	case p.rollout.GetGuard().GetVerdict() != string(inventory.VerdictFailed): // serving errors is no success
 		p.s.Print(progress.PoolReadyText(now, p.res.GetPool().GetDesired()))
 	}

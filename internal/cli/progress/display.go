@@ -21,10 +21,11 @@ type Display struct {
 	view    View   // nil before the first response
 	note    string // the current connection error
 	start   time.Time
-	written string       // the last plain line
-	reason  string       // the last plain reason
-	hint    string       // the last plain hint
-	area    *output.Area // nil when not live
+	written string          // the last plain line
+	reason  string          // the last plain reason
+	hint    string          // the last plain hint
+	waits   map[string]bool // the IDs of those that have a plain line
+	area    *output.Area    // nil when not live
 	quiet   bool
 	stop    chan struct{}
 	stopped chan struct{}
@@ -44,7 +45,7 @@ type View interface {
 
 // NewDisplay starts a display, which hides progress with --no-progress or -o json.
 func NewDisplay(s *session.Session) *Display {
-	d := &Display{s: s, start: s.Options.Now()}
+	d := &Display{s: s, start: s.Options.Now(), waits: map[string]bool{}}
 	d.quiet = s.Flags.NoProgress || s.Format == "json"
 	if d.quiet {
 		return d
@@ -106,6 +107,17 @@ func (d *Display) Show(w View) {
 		}
 		d.reason = reason
 	}
+	d.announceWait(w)
+}
+
+// announceWait prints one line for each wait, also if its counts change, or if it alternates with another.
+func (d *Display) announceWait(w View) {
+	op, isOperation := w.(render.OperationView)
+	if !isOperation || op.GetWait() == nil || d.waits[op.WaitID()] {
+		return
+	}
+	d.waits[op.WaitID()] = true
+	d.line(output.JoinColon(op.Subject(), op.Waiting(d.s.Options.Now())))
 }
 
 // ShowLog prints a log above the progress, under a heading.

@@ -85,7 +85,7 @@ func withLastReason(s *session.Session, err error, last *doproxyv1.Operation) er
 	if r := last.GetRollout().GetRollout(); reason == "" && r != nil {
 		reason = api.RolloutText(output.Sanitized(r))
 	}
-	for _, why := range []string{reason, v.FailingCheck(s.Options.Now(), 0)} {
+	for _, why := range []string{reason, v.Waiting(s.Options.Now()), v.FailingCheck(s.Options.Now(), 0)} {
 		if why != "" {
 			f.Err = fmt.Errorf("%w; %s", f.Err, why)
 		}

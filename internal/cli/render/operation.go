@@ -60,8 +60,11 @@ func (v OperationView) Lines(st output.Style, now time.Time, elapsed time.Durati
 // withDetails appends the pending items, what blocks them and a connection error to the first lines of a frame.
 func (v OperationView) withDetails(st output.Style, now time.Time, lines []string, note string) []string {
 	var below []string // takes priority over droplet rows
+	if wait := v.Waiting(now); wait != "" {
+		below = append([]string{""}, st.Indented(st.Dim, wait)...)
+	}
 	if v.Reason() != "" && v.GetState() != doproxyv1.Operation_STATE_SUCCEEDED {
-		below = append([]string{""}, blockedLines(st, v.Reason())...)
+		below = append(append(below, ""), blockedLines(st, v.Reason())...)
 	}
 	if remark := v.Hint(now); remark != "" {
 		below = append(append(below, ""), st.Indented(st.Yellow, st.Symbol("▲", "!")+" "+remark)...)

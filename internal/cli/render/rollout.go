@@ -43,7 +43,7 @@ func RolloutText(st output.Style, now time.Time, m *doproxyv1.WatchRolloutRespon
 	switch {
 	case r.GetPhase() == phaseComplete:
 		line(same, view.RolloutOutcome(r))
-		b.WriteString(unverifiedText(st, r))
+		b.WriteString(unverifiedText(st, r) + EvidenceText(st, r.GetEvidence()))
 	case st.Terminal:
 		lines := v.Lines(st, now, now.Sub(r.GetStartTime().AsTime()), "")
 		for _, text := range lines[:len(lines)-1] { // the last one is empty
@@ -51,6 +51,9 @@ func RolloutText(st output.Style, now time.Time, m *doproxyv1.WatchRolloutRespon
 		}
 	default:
 		line(same, v.Plain())
+		if wait := v.Waiting(now); wait != "" {
+			line(same, v.Subject()+": "+wait)
+		}
 		if v.Reason() != "" {
 			line(same, v.Subject()+": held up: "+v.Reason())
 		}
@@ -100,8 +103,8 @@ func unverifiedText(st output.Style, r *doproxyv1.Rollout) string {
 }
 
 // RolledOutText returns the final message for a complete rollout. It names the image, if there is one. The text for a terminal omits
-// UnverifiedWarning, which belongs on standard error.
-func RolledOutText(st output.Style, r *doproxyv1.Rollout, image string) string {
+// UnverifiedWarning, which belongs on standard error. Unless isLast, another result follows, and only that one says "Success".
+func RolledOutText(st output.Style, r *doproxyv1.Rollout, image string, isLast bool) string {
 	r = output.Sanitized(r)
 	if view.IsUntried(r) || r.GetState() == string(release.Replaced) {
 		return output.Wrap(view.RolloutOutcome(r)+".", st.Width, "  ") + "\n"
@@ -112,10 +115,10 @@ func RolledOutText(st output.Style, r *doproxyv1.Rollout, image string) string {
 	if image != "" {
 		text = fmt.Sprintf("%s runs %s on %s.", pool, output.Sanitize(image), droplets)
 	}
-	if r.GetGuard().GetVerdict() != verdictFailed {
+	if isLast && r.GetGuard().GetVerdict() != verdictFailed {
 		text = "Success: " + text
 	}
-	text = st.Wrap(text) + "\n"
+	text = st.Wrap(text) + "\n" + EvidenceText(st, r.GetEvidence())
 	if !st.Terminal {
 		text += unverifiedText(st, r)
 	}

@@ -43,6 +43,8 @@ type Step struct {
 	Accepted []string
 	// WakeAt is when the result may differ although the observation does not, or zero.
 	WakeAt time.Time
+	// Wait is what to tell those who follow the rollout, or nil.
+	Wait *inventory.Wait
 }
 
 // Advance judges a pool's new droplets, makes the transition that follows from the decision, and returns the pool's target after it.
@@ -64,6 +66,7 @@ func Advance(o Observation) Step {
 	}
 	m.step.Target = m.target()
 	m.step.WakeAt = m.nextDeadline()
+	m.step.Wait = m.wait()
 	return m.step
 }
 

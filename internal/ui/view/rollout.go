@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/prose"
@@ -248,3 +249,14 @@ func ShortHashes(text string) string { return longHash.ReplaceAllString(text, "$
 
 // longHash matches what stands for user data.
 var longHash = regexp.MustCompile(`(sha256:[0-9a-f]{8})[0-9a-f]{56}`)
+
+// WaitText returns a clause such as "waiting up to 30s for the first requests", or "" for nil.
+func WaitText(w *pb.Wait, now time.Time) string {
+	if w == nil {
+		return ""
+	}
+	if left := w.GetEndTime().AsTime().Sub(now); left > 0 {
+		return "waiting up to " + Short((left + time.Second - 1).Truncate(time.Second)) + " for " + w.GetMessage()
+	}
+	return "waiting for " + w.GetMessage()
+}

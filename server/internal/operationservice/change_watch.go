@@ -185,5 +185,14 @@ func summarize(steps []change.Step) *pb.Operation {
 			summary = m
 		}
 	}
+	summary.Evidence = evidenceOf(steps)
 	return summary
+}
+
+// evidenceOf returns the last evidence that the steps have about each pool.
+func evidenceOf(steps []change.Step) (all []*pb.Evidence) {
+	for _, step := range steps {
+		all = change.MergeEvidence(all, resultOf(step).GetEvidence())
+	}
+	return all
 }

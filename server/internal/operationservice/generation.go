@@ -56,6 +56,7 @@ func pastResult(st *inventory.State, pool string, number int64) (*pb.Operation, 
 
 	r := api.RolloutToProto(release.PastRollout(g), g)
 	r.State = string(release.Replaced)
+	r.Evidence = view.GuardEvidence(pool, g.Guard)
 	m := api.RolloutOperation(&pb.WatchRolloutResponse{Rollout: r})
 	m.Stages = nil
 	m.Message = fmt.Sprintf("generation %d has ended, and another has followed", number)

@@ -86,6 +86,7 @@ func (w *releaseWait) awaitLinked(st *inventory.State, p *inventory.Pool, op *pb
 			return other, next, err
 		}
 		outcomes = append(outcomes, successOutcome(other))
+		op.Evidence = append(op.Evidence, other.GetEvidence()...)
 	}
 	op.Outcome = weakest(outcomes...)
 	return op, time.Time{}, nil

@@ -11,6 +11,7 @@ import (
 	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/model/hostcert"
 	"github.com/doproxy/doproxy/internal/model/readiness"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -117,6 +118,9 @@ func (s *Service) verdictStep(pool string) operation {
 		m := &pb.Operation{Target: api.PoolName(pool), State: pb.Operation_STATE_SUCCEEDED}
 		if p := st.Pools.Get(pool); p != nil {
 			m.Outcome = s.Views.ReleaseOutcome(st, p)
+			if e := view.GuardEvidence(pool, release.CurrentRollout(st, p).Guard); e != nil {
+				m.Evidence = []*pb.Evidence{e}
+			}
 		}
 		return m, time.Time{}, nil
 	}

@@ -83,7 +83,9 @@ func (b *Builder) Rollout(st *inventory.State, p *inventory.Pool, r *inventory.R
 	m.NextGeneration = r.Generation
 	if st.Rollouts.Get(p.Name) == r {
 		m.NextGeneration = fleet.NextGeneration(now, st, p)
+		m.Wait = rolloutWait(st, r)
 	}
+	m.Evidence = rolloutEvidence(p, r, m.Updated)
 	if at := b.StallTime(st, p, r); !at.IsZero() && !now.Before(at) {
 		m.StallTime = api.Timestamp(at)
 	}
