@@ -10,7 +10,7 @@ type Wait struct {
 	// Message continues "waiting for". Its counts are from the period that began at Counted.
 	Message string    `json:"message"`
 	Counted time.Time `json:"counted"`
-	// Until is when it ends at the latest. It is zero if only the timeout of a probe or the rollout's healthy_deadline ends it.
+	// Until is when it ends at the latest. It is zero if only the timeout of a probe ends it.
 	Until time.Time `json:"until,omitzero"`
 }
 
@@ -21,6 +21,7 @@ type WaitReason string
 const (
 	WaitMinHealthyTime WaitReason = "min-healthy-time" // new droplets have not served for that long
 	WaitEvidence       WaitReason = "evidence"         // requests or probes may yet decide
-	WaitCanary         WaitReason = "canary"           // its analysis needs more time or requests
+	WaitCanary         WaitReason = "canary"           // its analysis needs more time or data
+	WaitCanaryRequests WaitReason = "canary-requests"  // it has had fewer than min_requests
 	WaitConnection     WaitReason = "connection"       // a new worker has not connected to any server
 )

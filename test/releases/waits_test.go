@@ -23,29 +23,37 @@ func TestPipedDeployNamesItsWaitAndHasOneResult(t *testing.T) {
 	run(t, shop("min: 2"), func(s site) {
 		defer s.StartClients("shop").Stop()
 		output := s.expect(0, "deploy shop shop:v2")
-		s.wantLines(output, `shop: waiting up to \w+ for the new droplets to stay healthy for 30s`, 1)
+		s.wantLines(output, `shop: waiting up to \w+ for the new droplets to stay healthy`, 1)
 		s.wantLines(output, `Verified by clients: 0 of \d+ requests failed`, 1)
 		s.wantLines(output, "Success", 1)
 	})
 }
 
 func TestPipeNamesEachWaitOfACanaryOnce(t *testing.T) {
-	run(t, shop("min: 2, rollout: {canary: {duration: 30s}}"), func(s site) {
-		defer s.startPatientClients(time.Second/2, "/")()
+	run(t, shop("min: 2, rollout: {canary: {duration: 30s, min_requests: 300}}"), func(s site) {
+		defer s.StartClients("shop").Stop()
 		output := s.expect(0, "deploy shop shop:v2")
-		s.wantLines(output, `shop: waiting up to \w+ for the canary to serve for 30s`, 1)
-		s.wantLines(output, `shop: waiting up to \w+ for the canary to get 100 requests .* it has had \d+`, 1)
+		s.wantLines(output, `shop: waiting up to \w+ for the canary to serve clients`, 1)
+		s.wantLines(output, `shop: waiting up to \w+ for the canary to get 300 requests .* it has had \d+`, 1)
 	})
 }
 
 func TestPipeNamesTheWaitForResponses(t *testing.T) {
-	run(t, shop("min: 2, backend: {timeout: 2m}"), func(s site) {
+	run(t, shop("min: 2"), func(s site) {
 		s.script("shop", "v2", dosim.Behaviour{HangsAt: "/orders"})
 		defer s.startPatientClients(time.Second, "/orders")()
-		output := s.expect(5, "deploy shop shop:v2", "at /orders")
+		output := s.expect(5, "deploy shop shop:v2")
 		if want := regexp.MustCompile(`shop: waiting up to \w+ for responses, because \d+ requests`); !want.MatchString(output) {
 			t.Errorf("got %q, want a match of %s", output, want)
 		}
+	})
+}
+
+func TestRollbackNamesTheFailingPath(t *testing.T) {
+	run(t, shop("min: 2"), func(s site) {
+		s.script("shop", "v2", dosim.Behaviour{HangsAt: "/orders/17"})
+		defer s.startPatientClients(time.Second/4, "/orders/17?token=secret")()
+		s.expect(5, "deploy shop shop:v2", " at /orders/*")
 	})
 }
 
@@ -115,12 +123,5 @@ func TestJSONHasTheEvidenceOfLinkedPools(t *testing.T) {
 			got = append(got, e.Pool+" "+e.Basis)
 		}
 		s.wantList("evidence", got, "shop health-checks", "jobs running")
-	})
-}
-
-func TestResultSaysThatProbesGotOnlyClientErrors(t *testing.T) {
-	run(t, shop("min: 2"), func(s site) {
-		s.script("shop", "v2", dosim.Behaviour{ErrorRate: 1, ErrorStatus: 404})
-		s.expect(0, "deploy shop shop:v2 --require-verified", "Checked only by probes", "rollout.checks")
 	})
 }

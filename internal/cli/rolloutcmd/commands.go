@@ -44,7 +44,7 @@ func rolloutStatusCommand(c *session.CLI) *cobra.Command {
 	var generation int64
 	cmd := &cobra.Command{
 		Use: "status POOL", Aliases: []string{"show"}, Short: "Show a rollout's progress and what blocks it",
-		Long: `Show the progress of a pool's rollout, what it waits for and what blocks it.
+		Long: `Show the progress of a pool's rollout and what blocks it.
 
 With --follow, wait for it to finish. The exit code is 4 if the rollout needs manual action, 5 if
 another generation superseded it, and 7 if it makes no progress for rollout.healthy_deadline.

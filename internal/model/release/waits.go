@@ -7,6 +7,7 @@ import (
 
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/model/timing"
+	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -64,7 +65,11 @@ func (m *machine) evidenceWait() *inventory.Wait {
 	if decision.Verdict != Pending || decision.Message == "" {
 		return nil
 	}
-	return &inventory.Wait{Reason: inventory.WaitEvidence, Message: decision.Message, Until: decision.Until}
+	message := decision.Message
+	if decision.Until.IsZero() { // only a probe is awaited without a deadline
+		message += fmt.Sprintf(", which times out after at most %s of silence", inventory.Duration(verdict.MaxProbeSilence))
+	}
+	return &inventory.Wait{Reason: inventory.WaitEvidence, Message: message, Until: decision.Until}
 }
 
 // healthyWait returns the wait for min_healthy_time. While a new droplet still starts, its end is not known.
@@ -82,7 +87,7 @@ func (m *machine) healthyWait() *inventory.Wait {
 	if m.hasPassed(until) || m.hasCanary() {
 		return nil
 	}
-	message := fmt.Sprintf("the new droplets to stay healthy for %s (rollout.min_healthy_time)", m.policy.MinHealthyTime)
+	message := fmt.Sprintf("the new droplets to stay healthy (rollout.min_healthy_time is %s)", m.policy.MinHealthyTime)
 	return &inventory.Wait{Reason: inventory.WaitMinHealthyTime, Message: message, Until: until}
 }
 
@@ -93,19 +98,21 @@ func (m *machine) canaryWait() *inventory.Wait {
 	}
 	policy := m.policy.Canary
 	if end := m.Canary.Since.Add(time.Duration(policy.Duration)); !m.hasPassed(end) {
-		message := fmt.Sprintf("the canary to serve for %s (rollout.canary.duration)", policy.Duration)
+		message := fmt.Sprintf("the canary to serve clients (rollout.canary.duration is %s)", policy.Duration)
 		return &inventory.Wait{Reason: inventory.WaitCanary, Message: message, Until: end}
 	}
 
-	message := "enough data to compare the canary with the old droplets"
+	wait := &inventory.Wait{Reason: inventory.WaitCanary, Message: "enough data to compare the canary with the old droplets"}
+	wait.Until = m.Canary.Since.Add(time.Duration(policy.Deadline))
 	requests := m.Canary.Canary.Requests - m.Canary.Canary.Unfinished
 	switch {
 	case m.Pool.Worker, m.hasOpenCrash():
-		message = "the canary to stay up"
+		wait.Message = "the canary to stay up"
 	case requests < int64(policy.MinRequests):
-		message = fmt.Sprintf("the canary to get %d requests (rollout.canary.min_requests); it has had %d", policy.MinRequests, requests)
+		wait.Reason = inventory.WaitCanaryRequests
+		wait.Message = fmt.Sprintf("the canary to get %d requests (rollout.canary.min_requests); it has had %d", policy.MinRequests, requests)
 	}
-	return &inventory.Wait{Reason: inventory.WaitCanary, Message: message, Until: m.Canary.Since.Add(time.Duration(policy.Deadline))}
+	return wait
 }
 
 // connectionWait returns the wait for new workers to connect. It outlasts connectionDeadline while the old ones are cut off too.
