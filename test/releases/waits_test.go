@@ -29,6 +29,13 @@ func TestPipedDeployNamesItsWaitAndHasOneResult(t *testing.T) {
 	})
 }
 
+func TestDeploySaysSuccessAlthoughThePoolWasResized(t *testing.T) {
+	run(t, shop("min: 2"), func(s site) {
+		time.AfterFunc(20*time.Second, func() { s.sendScale(3, "") })
+		s.wantLines(s.expect(0, "deploy shop shop:v2", "no longer 2"), "Success", 1)
+	})
+}
+
 func TestPipeNamesEachWaitOfACanaryOnce(t *testing.T) {
 	run(t, shop("min: 2, rollout: {canary: {duration: 30s, min_requests: 300}}"), func(s site) {
 		defer s.StartClients("shop").Stop()

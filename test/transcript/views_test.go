@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -122,8 +123,8 @@ Success: web runs app:v2 on 3 droplets.
 			}
 		}
 
-		const piped = "Success: web is rolled out: generation 5, 3 droplets.\nSuccess: web has 3 droplets, all serving.\n"
-		if got := s.Doproxy("deploy", "web", "app:v4"); !strings.HasSuffix(got, piped) {
+		piped := regexp.MustCompile(`\nweb is rolled out: generation 5, 3 droplets.\nVerified by .*\nSuccess: web has 3 droplets, all serving.\n$`)
+		if got := s.Doproxy("deploy", "web", "app:v4"); !piped.MatchString(got) {
 			s.T().Errorf("a pipe gets:\n%s\nwant it to end with:\n%s", got, piped)
 		}
 	})

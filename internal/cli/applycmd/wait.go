@@ -11,6 +11,7 @@ import (
 	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/progress"
+	"github.com/doproxy/doproxy/internal/cli/render"
 	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/cli/sitecheck"
 	"github.com/doproxy/doproxy/internal/ui/view"
@@ -163,6 +164,7 @@ func (p *stepPrinter) showNext() error {
 	case change.Release, change.PartialRelease:
 		p.printRelease(step, last)
 	case change.Apply:
+		p.printEvidence(last)
 		return p.printPool(step.GetPool())
 	}
 	return nil
@@ -186,6 +188,20 @@ func (p *stepPrinter) printRelease(step *doproxyv1.OperationStep, last *doproxyv
 	}
 }
 
+// printEvidence prints what the result of a backend change or a route move rests on.
+func (p *stepPrinter) printEvidence(last *doproxyv1.Operation) {
+	for _, e := range output.Sanitized(last).GetEvidence() {
+		switch {
+		case e.GetVerdict() == string(inventory.VerdictPassed):
+			p.s.Print(render.EvidenceText(p.s.Style, e))
+		case p.s.Style.Terminal:
+			p.s.Warnf("%s: the change is unverified: %s", e.GetPool(), e.GetMessage())
+		default:
+			p.s.Print("The change is unverified: " + e.GetMessage() + ".\n")
+		}
+	}
+}
+
 func (p *stepPrinter) printPool(pool string) error {
 	now, err := p.change.Pool(pool)
 	if err != nil {
@@ -195,7 +211,11 @@ func (p *stepPrinter) printPool(pool string) error {
 	case p.isWithheld:
 		progress.ShowRolledOut(p.s, p.rollout, true)
 	case p.rollout.GetGuard().GetVerdict() != string(inventory.VerdictFailed): // serving errors is no success
-		p.s.Print(progress.PoolReadyText(now, p.res.GetPool().GetDesired()))
+		text := progress.PoolReadyText(now, p.res.GetPool().GetDesired())
+		if p.rollout.GetUpdated() > 0 && p.rollout.GetPhase() == string(inventory.RolloutComplete) { // also if the pool was resized meanwhile
+			text = "Success: " + strings.TrimPrefix(text, "Success: ")
+		}
+		p.s.Print(text)
 	}
 	p.res.Pool = now
 	p.rollout = nil

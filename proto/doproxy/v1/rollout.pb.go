@@ -697,13 +697,13 @@ func (x *Rollout) GetEvidence() *Evidence {
 // An ordinary wait of a change, which needs no action. Of several, it is the one that ends last.
 type Wait struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// "min-healthy-time", "evidence" (requests or probes that may decide), "canary" or "connection"
-	// (a new worker's first). More may be added.
+	// "min-healthy-time", "evidence" (requests or probes that may decide), "canary",
+	// "canary-requests" or "connection" (a new worker's first). More may be added.
 	Reason string `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Human-readable text that continues "waiting for". Its counts may be 10 seconds old.
 	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
-	// When this wait ends at the latest. Another may follow. Unset if only the timeout of a probe or
-	// the rollout's healthy_deadline ends it.
+	// When this wait ends at the latest. Another may follow. Unset if only the timeout of a probe
+	// ends it.
 	EndTime       *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
