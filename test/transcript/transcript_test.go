@@ -72,10 +72,14 @@ func (s *shell) run(command string) (screen string, exit int) {
 // probeCount matches the number of probes of a release, which depends on their timing.
 var probeCount = regexp.MustCompile(`(\b\d\d )?of \d\d\b`)
 
+// verifiedCount matches that number in the result of a good release.
+var verifiedCount = regexp.MustCompile(`(Verified by probes: 0 of )\d+`)
+
 // record adds a step to the transcript, and checks what its guide shows of it.
 func (s *shell) record(step terminaltest.Step, screen string, exit int) {
 	s.T().Helper()
 	step.CheckShown(s.T(), screen)
+	screen = verifiedCount.ReplaceAllString(screen, "${1}NN")
 	screen = probeCount.ReplaceAllStringFunc(screen, func(count string) string { return "NN of NN"[len("NN of NN")-len(count):] })
 	fmt.Fprintf(&s.transcript, "$ %s\n%s", step.Command, terminaltest.WithoutTimes(screen))
 	if exit != 0 {

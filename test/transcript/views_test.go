@@ -102,12 +102,17 @@ func TestWarningsGoToStandardErrorExceptInAPipe(t *testing.T) {
 
 func TestDeployViews(t *testing.T) {
 	onDemo(t, 80, func(s *shell) {
-		const left = "  … Check the new release            Ns\n  · Drain the old droplets\n\ndoproxy: deploy web: stopped waiting"
+		const left = "  … Check the new release            Ns\n  · Drain the old droplets\n\n" +
+			"  waiting up to Ns for the new droplets to stay healthy\n    (rollout.min_healthy_time is Ns)\n\ndoproxy: deploy web: stopped waiting"
 		if got, _ := s.run("doproxy deploy web app:v1 --timeout 15s"); !strings.Contains(terminaltest.WithoutTimes(got), left) {
 			s.T().Errorf("after --timeout, the terminal shows:\n%s\nwant:\n%s", got, left)
 		}
 		s.Doproxy("rollout", "status", "web", "--follow")
-		s.want("doproxy rollout status web --follow", 0, "web: generation 2 is rolled out, 3 droplets\n")
+		const complete = "web: generation 2 is rolled out, 3 droplets\nVerified by probes: 0 of NN requests failed (probes).\n"
+		got, exit := s.run("doproxy rollout status web --follow")
+		if got = verifiedCount.ReplaceAllString(got, "${1}NN"); got != complete || exit != 0 {
+			s.T().Errorf("rollout status exits with %d and shows:\n%s\nwant 0 and:\n%s", exit, got, complete)
+		}
 
 		s.want("doproxy deploy web app:v2 --skip-guard --no-progress", 0, `web: changed
   image: app:v1 → app:v2

@@ -18,7 +18,7 @@ func GuardEvidence(pool string, g *inventory.GuardResult) *pb.Evidence {
 // rolloutEvidence returns what the result of a rollout rests on, or nil if it has none. updated is how many of its droplets serve.
 func rolloutEvidence(p *inventory.Pool, r *inventory.Rollout, updated int32) *pb.Evidence {
 	passed := func(basis inventory.Basis, message string) *pb.Evidence {
-		return GuardEvidence(p.Name, &inventory.GuardResult{Verdict: inventory.VerdictPassed, Basis: basis, Message: message})
+		return &pb.Evidence{Pool: p.Name, Verdict: string(inventory.VerdictPassed), Basis: string(basis), Message: message}
 	}
 	switch {
 	case r.Phase != inventory.RolloutComplete:
