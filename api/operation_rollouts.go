@@ -73,6 +73,15 @@ func RolloutPauseText(p *pb.RolloutPause) string {
 	return text
 }
 
+// RolloutPauseFix says how to continue a paused rollout. Resuming an inconclusive canary only repeats its analysis.
+func RolloutPauseFix(pool string, p *pb.RolloutPause) string {
+	resume := "`doproxy rollout resume " + pool + "`"
+	if p.GetReason() == "inconclusive" {
+		return "continue with `doproxy rollout promote " + pool + "`, or try the analysis again with " + resume
+	}
+	return "continue with " + resume
+}
+
 // RolloutStopped returns why a rollout does not go on by itself, and what can be done; nil if it does.
 func RolloutStopped(m *pb.WatchRolloutResponse) error {
 	r, name := m.GetRollout(), m.GetRollout().GetName()
@@ -83,12 +92,11 @@ func RolloutStopped(m *pb.WatchRolloutResponse) error {
 	}
 	switch pause := r.GetPause(); {
 	case pause != nil:
-		fixes := []string{"continue with `doproxy rollout resume " + pool + "`"}
+		fixes := []string{RolloutPauseFix(pool, pause)}
 		if pause.GetReason() == "failed" {
 			fixes = []string{"apply a fixed template, or retry this one with `doproxy rollout resume " + pool + "`"}
 		}
-		isUndecided := pause.GetReason() != "manual-start" && pause.GetReason() != "failed"
-		if r.GetPhase() == "canary" && isUndecided {
+		if r.GetPhase() == "canary" && pause.GetReason() == "request" {
 			fixes = append(fixes, "or replace all droplets with `doproxy rollout promote "+pool+"`")
 		}
 		why := fmt.Sprintf("the rollout of generation %d is waiting: %s", r.GetGeneration(), RolloutPauseText(pause))

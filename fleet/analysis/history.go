@@ -15,6 +15,8 @@ type History struct {
 	// Generation is the number of the canary's. It is compared with all others together: several may have had the stable
 	// template.
 	Generation int64 `json:"generation"`
+	// SlowStart is how long the canary is expected to warm up. It extends the time in which no response times are compared, and the deadline.
+	SlowStart inventory.Duration `json:"slow_start,omitempty"`
 	// Nodes has the last sample of each node. What it counted since then is not in the other members yet.
 	Nodes map[string]nodeSample `json:"nodes,omitempty"`
 	// Stable and Canary are what all nodes counted since the comparison began.
@@ -70,7 +72,7 @@ func (h History) Observe(now time.Time, samples map[string]inventory.PoolSample)
 		}
 	}
 	h.Nodes = nodes
-	h.Intervals, h.Width = addInterval(h.Intervals, h.Width, compare(int(now.Sub(h.Since).Seconds()), h.Stable.ResponseTimes, stable, canary))
+	h.Intervals, h.Width = addInterval(h.Intervals, h.Width, h.compare(now, stable, canary))
 	h.Stable, h.Canary = add(h.Stable, stable), add(h.Canary, canary)
 	return h
 }

@@ -35,15 +35,17 @@ const (
 	minSlowness   = time.Millisecond
 	// minTimed is how many response times a quantile is taken from at least.
 	minTimed = 100
-	// warmUp is for how many seconds no response times are compared: a droplet's first answers are slow.
-	warmUp = 30
+	// warmUp is for how long no response times are compared, besides History.SlowStart: a droplet's first responses are slow.
+	warmUp = 30 * time.Second
 )
 
-// compare makes an interval of what was counted since the last sample. before are the stable generation's response times
+// compare makes an interval of what was counted since the last sample. It takes the stable generation's response times
 // until then: a quantile of the very requests that are compared with it would have the stable generation look better.
-func compare(start int, before inventory.ResponseTimes, stable, canary inventory.GenerationSample) interval {
-	i := interval{Start: start, Stable: tallyOf(stable), Canary: tallyOf(canary)}
-	if start < warmUp || before.Count() < minTimed {
+func (h History) compare(now time.Time, stable, canary inventory.GenerationSample) interval {
+	age := now.Sub(h.Since)
+	before := h.Stable.ResponseTimes
+	i := interval{Start: int(age.Seconds()), Stable: tallyOf(stable), Canary: tallyOf(canary)}
+	if age < warmUp+time.Duration(h.SlowStart) || before.Count() < minTimed {
 		return i
 	}
 	p50, p95 := before.Quantile(0.5), before.Quantile(0.95)

@@ -77,7 +77,7 @@ func (h History) Judge(policy inventory.Canary, now time.Time) inventory.Analysi
 	if analysis.Verdict == inventory.VerdictPassed && !isDue {
 		analysis.Verdict = inventory.VerdictPending
 	}
-	if analysis.Verdict == inventory.VerdictPending && age >= time.Duration(policy.Deadline) {
+	if analysis.Verdict == inventory.VerdictPending && !now.Before(h.Deadline(policy)) {
 		analysis.Verdict = inventory.VerdictInconclusive
 		for n, m := range analysis.Measures {
 			if m.Verdict == inventory.VerdictPending {
@@ -86,6 +86,11 @@ func (h History) Judge(policy inventory.Canary, now time.Time) inventory.Analysi
 		}
 	}
 	return analysis
+}
+
+// Deadline returns when an analysis without a verdict becomes inconclusive.
+func (h History) Deadline(policy inventory.Canary) time.Time {
+	return h.Since.Add(time.Duration(policy.Deadline + h.SlowStart))
 }
 
 // comparesTimes reports whether response times count. HAProxy reports none for plain TCP, and a slow response is better than an error.

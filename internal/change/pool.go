@@ -6,6 +6,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -99,8 +100,8 @@ func (r Request) generationToAwait(p *pb.Pool) (int64, []Step) {
 	case r.Generation > 0:
 		return r.Generation, nil
 	case r.acceptsPause(rollout.GetPause()):
-		text := fmt.Sprintf("the rollout of generation %d is still paused: %s. Continue with `doproxy rollout resume %s`.",
-			rollout.GetGeneration(), api.RolloutPauseText(rollout.GetPause()), pool)
+		text := fmt.Sprintf("the rollout of generation %d is still paused: %s. %s.",
+			rollout.GetGeneration(), api.RolloutPauseText(rollout.GetPause()), prose.Capitalize(api.RolloutPauseFix(pool, rollout.GetPause())))
 		return 0, []Step{deferral(pool, text)}
 	case rollout.GetPause() != nil, pauseOf(p) == nil, !r.isUnrelated():
 		return rollout.GetGeneration(), nil

@@ -81,7 +81,7 @@ func TestRolloutEnds(t *testing.T) {
 			course: []*doproxyv1.WatchRolloutResponse{watched(rollingOut("complete", 9))},
 			want:   "web: generation 4 is rolled out, 9 droplets. 1 droplet is outdated: `doproxy rollout restart web` replaces them"},
 		"waits": {args: []string{"status", "web", "--watch"}, course: []*doproxyv1.WatchRolloutResponse{watched(paused)}, exit: ExitRefused,
-			want: "the canary analysis timed out without a verdict\n  fix: continue with `doproxy rollout resume web`\n  fix: or replace all droplets with `doproxy rollout promote web`"},
+			want: "the canary analysis timed out without a verdict\n  fix: continue with `doproxy rollout promote web`, or try the analysis again with `doproxy rollout resume web`"},
 		"waits, and has nothing to undo": {args: []string{"status", "web", "--watch"}, course: []*doproxyv1.WatchRolloutResponse{watched(same)}, exit: ExitRefused,
 			want: "it was paused manually\n  fix: continue with `doproxy rollout resume web`\n$"},
 		"waits, and can be undone": {args: []string{"status", "web", "--watch"}, course: []*doproxyv1.WatchRolloutResponse{watched(old)}, exit: ExitRefused,

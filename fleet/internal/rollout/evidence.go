@@ -82,7 +82,7 @@ func (e *Evidence) observeCanaries(s *inventory.State, now time.Time) {
 		case !release.ServesLatest(s, r):
 			continue
 		default:
-			known = canaryEvidence{period: release.Period(r), history: release.BeginAnalysis(r, now)}
+			known = canaryEvidence{period: release.Period(r), history: release.BeginAnalysis(s, r, now)}
 		}
 		samples := make(map[string]inventory.PoolSample, s.Samples.Len())
 		for node, of := range s.Samples.All() {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/ui/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -72,7 +73,8 @@ func RolloutText(st output.Style, now time.Time, m *doproxyv1.WatchRolloutRespon
 		line(same, "  fix: "+fix)
 	} else if r.GetPause() != nil && st.Terminal {
 		b.WriteString("\n")
-		line(st.Yellow, st.Symbol("▲", "!")+" Paused: "+api.RolloutPauseText(r.GetPause())+". Continue with `doproxy rollout resume "+pool+"`.")
+		advice := prose.Capitalize(api.RolloutPauseFix(pool, r.GetPause()))
+		line(st.Yellow, st.Symbol("▲", "!")+" Paused: "+api.RolloutPauseText(r.GetPause())+". "+advice+".")
 	}
 	if r.GetStallTime() != nil {
 		line(st.Yellow, fmt.Sprintf("%s %s: stalled since %s: see `doproxy help docs/troubleshooting.md#a-rollout-is-stuck`.",

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/fleet/analysis"
@@ -33,17 +32,20 @@ func IsAnalyzed(r *inventory.Rollout) bool {
 
 // BeginAnalysis returns the history with which the analysis of a serving canary starts or continues. The time during a pause is analyzed
 // apart, and can only fail the canary.
-func BeginAnalysis(r *inventory.Rollout, now time.Time) analysis.History {
-	var stored analysis.History
-	if isSuspended(r) || json.Unmarshal(r.History, &stored) != nil {
-		return analysis.Begin(now, r.Generation)
+func BeginAnalysis(st *inventory.State, r *inventory.Rollout, now time.Time) analysis.History {
+	var history analysis.History
+	if isSuspended(r) || json.Unmarshal(r.History, &history) != nil {
+		history = analysis.Begin(now, r.Generation)
 	}
-	return stored
+	if p := st.Pools.Get(r.Pool); p != nil {
+		history.SlowStart = p.Backend.SlowStart
+	}
+	return history
 }
 
 // undecidedVerdict returns the verdict on a canary that has neither passed nor failed.
 func (m *machine) undecidedVerdict() inventory.Verdict {
-	if m.Now.Sub(m.Canary.Since) >= time.Duration(m.policy.Canary.Deadline) {
+	if m.hasPassed(m.Canary.Deadline(*m.policy.Canary)) {
 		return inventory.VerdictInconclusive
 	}
 	return inventory.VerdictPending
@@ -62,17 +64,6 @@ func (m *machine) analyzeCanary() inventory.Analysis {
 		result.Verdict = inventory.VerdictPending
 	}
 	return result
-}
-
-// DescribeAnalysis lists the failed metrics with their baselines.
-func DescribeAnalysis(a inventory.Analysis) string {
-	var all []string
-	for _, m := range a.Measures {
-		if m.Verdict == inventory.VerdictFailed {
-			all = append(all, fmt.Sprintf("%s %.4g, baseline %.4g", m.Name, m.Canary, m.Stable))
-		}
-	}
-	return strings.Join(all, "; ")
 }
 
 // advanceCanary has the transitions of a canary that is not bad.
@@ -97,7 +88,7 @@ func (m *machine) advanceCanary(decision Decision) {
 			m.Rollout.Generation), "")
 	case result.Verdict == inventory.VerdictInconclusive:
 		m.editRollout().Analysis = result
-		m.pauseInconclusive(fmt.Sprintf("not enough data was collected within %s", policy.Deadline))
+		m.pauseInconclusive(DescribeInconclusive(*m.Canary, *policy, m.Now))
 	default:
 		m.checkpoint(result)
 	}

@@ -68,9 +68,12 @@ func ofRollout(st *inventory.State, pool string, now time.Time) (all []inventory
 	}
 	if state := release.StateOf(st, st.Pools.Get(pool)); state.NeedsOperator() && state != release.Failed {
 		p := r.Paused
-		why := api.RolloutPauseText(&pb.RolloutPause{Reason: string(p.Reason), Message: p.Message})
-		all = append(all, ofPool(condition.RolloutPaused, pool, p.Since, "the rollout is paused: "+why,
-			"`doproxy rollout resume "+pool+"`"))
+		pause := &pb.RolloutPause{Reason: string(p.Reason), Message: p.Message}
+		fix := "`doproxy rollout resume " + pool + "`"
+		if state == release.Inconclusive {
+			fix = api.RolloutPauseFix(pool, pause)
+		}
+		all = append(all, ofPool(condition.RolloutPaused, pool, p.Since, "the rollout is paused: "+api.RolloutPauseText(pause), fix))
 	}
 	current := st.Generations.Get(inventory.GenerationName(pool, r.Generation))
 	if failed := revertedGeneration(st, pool); failed != nil && now.Sub(current.Created) < rollbackNotice {

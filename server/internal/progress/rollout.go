@@ -40,7 +40,7 @@ func SupersededBy(pool string, followed int64, by, former *inventory.Generation)
 			log = former.FailureLog
 		}
 		if former != nil && hasFailedCanary(former) {
-			message += " (doproxy rollout history " + pool + " shows the metrics)"
+			message += canaryFigures(former) + " (doproxy rollout history " + pool + " shows the metrics)"
 		}
 	case inventory.TriggerUndo:
 		message = fmt.Sprintf("generation %d in pool %s was undone: generation %d rolls back to %s", followed, pool, by.Number, template)
@@ -59,6 +59,14 @@ func SupersededBy(pool string, followed int64, by, former *inventory.Generation)
 
 func hasFailedCanary(g *inventory.Generation) bool {
 	return g.Analysis != nil && g.Analysis.Verdict == inventory.VerdictFailed
+}
+
+// canaryFigures says why a canary failed. The guard may have found that before its analysis did.
+func canaryFigures(g *inventory.Generation) string {
+	if figures := cmp.Or(release.DescribeAnalysis(*g.Analysis), g.Failure); figures != "" {
+		return ", because " + figures
+	}
+	return ""
 }
 
 // revertedSecretsText names the changes of secrets that a rollback has undone together with their release. former may be nil.
