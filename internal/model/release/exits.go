@@ -13,6 +13,8 @@ const (
 	crashLoop = 5
 	// sharedCrashLoop is how many fail it if another droplet crashes in the same way. One may be a race at the first start.
 	sharedCrashLoop = 2
+	// crashPatience is how long a booting container may keep crashing while no client is at risk, as when its database is not reachable yet.
+	crashPatience = 30 * time.Second
 	// FrequentExits is how many recent clean exits suggest that a worker cannot work, such as one that has lost its database.
 	FrequentExits = 3
 )
@@ -55,9 +57,28 @@ func IsBootFatal(st *inventory.State, p *inventory.Pool, d *inventory.Droplet, r
 	if !own.IsCrashed || !isBootLooping(st, d, reports) {
 		return false
 	}
+	return now.Sub(own.FirstCrash) >= timeToStopCrashing(st, p)
+}
 
-	// In a rollout, the old droplets first get time to show the same.
-	return StateOf(st, p).HasEnded() || now.Sub(own.FirstCrash) >= ComparisonDelay
+// timeToStopCrashing returns how long after its first crash a booting droplet may still recover. Waiting costs nothing while the pool has
+// all its droplets, or has never served.
+func timeToStopCrashing(st *inventory.State, p *inventory.Pool) time.Duration {
+	droplets := st.PoolDroplets(p.Name)
+	serving := 0
+	for _, d := range droplets {
+		if d.Phase == inventory.Serving && st.CountDown(d) == 0 {
+			serving++
+		}
+	}
+	isFirstAttempt := p.BootFailure == nil && !slices.ContainsFunc(droplets, hasServed)
+
+	switch {
+	case serving >= p.Desired, isFirstAttempt:
+		return crashPatience
+	case StateOf(st, p).HasEnded():
+		return 0
+	}
+	return ComparisonDelay // the old droplets first get time to show the same
 }
 
 func isBootLooping(st *inventory.State, d *inventory.Droplet, reports Containers) bool {
