@@ -82,7 +82,7 @@ type Group struct {
 type Report struct {
 	// Conditions are all that stand now.
 	Conditions []inventory.Condition
-	// Waits are those of the rollouts in progress.
+	// Waits are those of the rollouts and shifts in progress.
 	Waits []inventory.Wait
 	// CloudError is why the controller cannot see what the cloud has; empty when it can.
 	CloudError string

@@ -296,7 +296,7 @@ type Report struct {
 	Node string `json:"node"`
 	// Conditions that stand now, by Key.
 	Conditions []Condition `json:"conditions,omitempty"`
-	// Waits has at most one for each pool in a rollout.
+	// Waits has at most one for each rollout and each shift.
 	Waits []Wait `json:"waits,omitempty"`
 	Usage Usage  `json:"usage"`
 	Sizes

@@ -99,8 +99,20 @@ type Shift struct {
 	RollbackReason string `json:"rollback_reason,omitempty"`
 	// IsHeld means that Weights stay in effect only until the pools of Backend.Split can serve the declared ones.
 	IsHeld bool `json:"held,omitempty"`
-	// IsUnverified means that the last step passed with too few requests to judge it.
+	// IsUnverified means that the last step passed although neither clients nor declared checks showed that it works.
 	IsUnverified bool `json:"unverified,omitempty"`
+	// Before is what a step at 100% is compared with. It is zero if nothing is known.
+	Before ShiftBaseline `json:"before,omitzero"`
+	// Result is what the last step that passed rests on.
+	Result *GuardResult `json:"result,omitempty"`
+}
+
+// ShiftBaseline is what the clients of a shift's previous pools got before it, or during its last step that left them some.
+type ShiftBaseline struct {
+	Requests int64 `json:"requests,omitempty"`
+	Failures int64 `json:"failures,omitempty"`
+	// Open is the most requests that awaited their responses together.
+	Open int64 `json:"open,omitempty"`
 }
 
 // IsActive reports whether a step is being analyzed. It is false for nil.

@@ -2,9 +2,11 @@ package inventory
 
 import "time"
 
-// Wait is what a rollout waits for before it judges or trusts its new droplets. Unlike a Condition, it is no problem.
+// Wait is what a rollout waits for before it judges or trusts its new droplets, or a shift before it ends a step. Unlike a Condition, it
+// is no problem.
 type Wait struct {
-	Pool       string     `json:"pool"`
+	Pool string `json:"pool"`
+	// Generation is that of the rollout. It is 0 for the pool's shift.
 	Generation int64      `json:"generation"`
 	Reason     WaitReason `json:"reason"`
 	// Message continues "waiting for". Its counts are from the period that began at Counted.
@@ -24,4 +26,5 @@ const (
 	WaitCanary         WaitReason = "canary"           // its analysis needs more time or data
 	WaitCanaryRequests WaitReason = "canary-requests"  // it has had fewer than min_requests
 	WaitConnection     WaitReason = "connection"       // a new worker has not connected to any server
+	WaitOutage         WaitReason = "outage"           // both sides of a shift fail
 )

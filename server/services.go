@@ -28,9 +28,11 @@ import (
 // buildServices gives each service its dependencies. A row in s.services serves it over gRPC, over HTTP and to sessions.
 func (s *Server) buildServices(o *Options, store *txn.Store) {
 	views := new(view.Builder)
+	routes := &routeservice.Service{Store: store}
 	if statistics, ok := o.Statistics.(*statisticsservice.Service); ok {
 		views.HasRequests = statistics.HasLocalRequests
 		views.Outcomes = statistics.LocalOutcomes
+		routes.Baseline = statistics.ShiftBaseline
 	}
 	editor := &edit.Editor{Releaser: releaser.Releaser{Store: store, Registry: o.Registry, Secrets: o.Secrets}, Logger: o.Logger}
 	forecaster := &forecast.Forecaster{Keys: o.Keys, Logger: o.Logger, Preflight: o.Preflight}
@@ -67,7 +69,7 @@ func (s *Server) buildServices(o *Options, store *txn.Store) {
 	s.services = []service{
 		{&pb.PoolService_ServiceDesc, s.poolRPCs},
 		{&pb.RolloutService_ServiceDesc, s.rolloutRPCs},
-		{&pb.RouteService_ServiceDesc, &routeservice.Service{Store: store}},
+		{&pb.RouteService_ServiceDesc, routes},
 		{&pb.JobService_ServiceDesc, &jobservice.Service{Store: store}},
 		{&pb.MemberService_ServiceDesc, &memberservice.Service{Store: store}},
 		{&pb.DropletService_ServiceDesc, s.dropletRPCs},

@@ -57,6 +57,9 @@ var (
 	}
 )
 
+// ErrorBound returns the highest share of failed requests that is no worse than a share of the stable generation's.
+func ErrorBound(stable float64) float64 { return errorBound.ratio*stable + errorBound.extra }
+
 // Judge compares the canary with the stable generation. The policy has its defaults. A canary fails as soon as its errors
 // are worse, and for its response times once it could pass: the first requests after a start are slow.
 func (h History) Judge(policy inventory.Canary, now time.Time) inventory.Analysis {

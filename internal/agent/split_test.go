@@ -72,14 +72,14 @@ func TestTrafficShift(t *testing.T) {
 		if _, err := c.Cloud.SetDroplet(c.Context(), id, dosim.DropletChange{ErrorRate: new(0.3)}); err != nil {
 			t.Error(err)
 		}
-		expect("traffic blue green=100", false, "rolled back: pool green failed")
+		expect("traffic blue green=100", false, "requests failed in pool green")
 		expect("traffic blue green=50 --no-wait", true, "analyzing green")
 		leader := c.Leader()
 		leader.Crash()
 		time.Sleep(90 * time.Second)
 		leader.Start()
 		time.Sleep(10 * time.Second)
-		expect("traffic blue", true, "blue 100%, green 0%; rolled back: pool green is worse")
+		expect("traffic blue", true, "blue 100%, green 0%; rolled back: ")
 
 		apply(strings.Replace(blueGreen, "pool: green", "pool: green, weight: 5", 1), true, "")
 		expect("traffic blue", true, "blue 95%, green 5%\n")

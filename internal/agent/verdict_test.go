@@ -107,7 +107,7 @@ func TestMoveWithoutTraffic(t *testing.T) {
 	runOnCall(t, agenttest.Options{Nodes: 1}, func(c *onCall) {
 		c.applyBlueGreen()
 		c.behave(dosim.Behaviour{ErrorRate: 1}, c.Droplets("green")...)
-		c.expectCommand("traffic blue green=100", false, "rolled back: pool green failed 5 of 5 probes")
+		c.expectCommand("traffic blue green=100", false, "in probes of GET")
 		c.behave(dosim.Behaviour{}, c.Droplets("green")...)
 		c.expectCommand("traffic blue green=100", true, "unverified")
 	})
@@ -122,7 +122,7 @@ func TestMoveBackToDeadPool(t *testing.T) {
 		c.Doproxy("traffic", "blue", "green=100", "--no-wait")
 		c.Doproxy("scale", "blue=0", "--no-wait")
 		c.behave(dosim.Behaviour{ErrorRate: 0.15}, c.Droplets("green")...)
-		c.expectCommand("traffic blue green=100", false, "was not rolled back: pool green failed")
+		c.expectCommand("traffic blue green=100", false, "but pool blue has no healthy droplet")
 		c.expectPages("incident.started outage/pool/green")
 		c.expectGreenWeight(100)
 		c.expectAction("traffic.reverted traffic.reverted/blue")

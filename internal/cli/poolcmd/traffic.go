@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,6 +19,7 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/command"
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/progress"
+	"github.com/doproxy/doproxy/internal/cli/render"
 	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/internal/ui/view"
@@ -91,26 +93,35 @@ func beginShift(s *session.Session, req *doproxyv1.ShiftTrafficRequest, yes bool
 
 // awaitShift waits until a shift has ended and every node serves its weights. It returns the split as it is then.
 func awaitShift(s *session.Session, begun *doproxyv1.Split) (*doproxyv1.Split, error) {
-	split, isUnverified, err := followShift(s, begun)
+	split, last, err := followShift(s, begun)
+	isUnverified := last.GetOutcome() == api.OutcomeUnverified
 	if errors.Is(err, progress.ErrNoOperation) {
 		split, err = pollShiftOnOlderAgent(s, begun)
 		isUnverified = split.GetUnverified()
 	}
+
+	why := "it got too few requests" // older agents have no other reason
+	for _, e := range last.GetEvidence() {
+		why = output.Sanitize(e.GetMessage())
+		if text := render.EvidenceText(s.ErrStyle, e); text != "" {
+			s.Noticef("%s", strings.TrimSpace(text))
+		}
+	}
 	if isUnverified {
-		s.Warnf("the shift is unverified, because it got too few requests: check the application yourself")
+		s.Warnf("the shift is unverified: %s; check the application yourself", why)
 	}
 	return split, err
 }
 
-// followShift waits for the operation of a shift, however long the nodes are unreachable.
-func followShift(s *session.Session, begun *doproxyv1.Split) (split *doproxyv1.Split, isUnverified bool, err error) {
+// followShift waits for the operation of a shift, however long the nodes are unreachable. last is its final message.
+func followShift(s *session.Session, begun *doproxyv1.Split) (split *doproxyv1.Split, last *doproxyv1.Operation, err error) {
 	req := &doproxyv1.GetSplitRequest{Name: begun.GetName()}
 	retry := progress.Idempotent
 	retry.Forever = true
 
 	refresh, stop := displaySplit(s, req)
-	last, err := progress.Watch(s, retry, begun.GetOperation(), func(*doproxyv1.Operation) error {
-		refresh()
+	last, err = progress.Watch(s, retry, begun.GetOperation(), func(op *doproxyv1.Operation) error {
+		refresh(op)
 		return nil
 	})
 	stop()
@@ -119,15 +130,16 @@ func followShift(s *session.Session, begun *doproxyv1.Split) (split *doproxyv1.S
 		split, err = s.GetSplit(s.Ctx, req, client.Retry{Repeat: true, Persist: true, Attempt: client.AnswerTime})
 	}
 	if err != nil {
-		return nil, false, progress.WaitError(s, err, shiftHint(begun))
+		return nil, nil, progress.WaitError(s, err, shiftHint(begun))
 	}
-	return split, last.GetOutcome() == api.OutcomeUnverified, nil
+	return split, last, nil
 }
 
-// displaySplit shows a split as progress. It reads it shortly after each call of refresh, until stop returns.
-func displaySplit(s *session.Session, req *doproxyv1.GetSplitRequest) (refresh, stop func()) {
+// displaySplit shows a split as progress, with the wait of its operation. It reads it shortly after each call of refresh, until stop returns.
+func displaySplit(s *session.Session, req *doproxyv1.GetSplitRequest) (refresh func(*doproxyv1.Operation), stop func()) {
 	ctx, cancel := context.WithCancel(s.Ctx)
 	changed := make(chan struct{}, 1)
+	var latest atomic.Pointer[doproxyv1.Operation]
 	var reader sync.WaitGroup
 	reader.Go(func() {
 		d := progress.NewDisplay(s)
@@ -137,12 +149,13 @@ func displaySplit(s *session.Session, req *doproxyv1.GetSplitRequest) (refresh, 
 				return
 			}
 			if now, err := s.GetSplit(ctx, req); err == nil { // the watch reports what matters
-				d.Show(splitView{output.Sanitized(now)})
+				d.Show(shiftView{splitView{output.Sanitized(now)}, render.OperationView{Operation: latest.Load()}})
 			}
 		}
 	})
 
-	refresh = func() {
+	refresh = func(op *doproxyv1.Operation) {
+		latest.Store(output.Sanitized(op))
 		select {
 		case changed <- struct{}{}:
 		default:
@@ -160,16 +173,29 @@ func shiftHint(split *doproxyv1.Split) string {
 	return "see `doproxy traffic " + output.PoolID(split.GetName()) + "` and `doproxy events`"
 }
 
-// splitView implements progress.View.
-type splitView struct{ *doproxyv1.Split }
-
-func (v splitView) Subject() string { return output.PoolID(v.GetName()) }
-
-func (splitView) Reason() string { return "" }
-
-func (v splitView) Lines(output.Style, time.Time, time.Duration, string) []string {
-	return strings.Split(v.Plain(), "; ")
+// shiftView implements progress.View.
+type shiftView struct {
+	splitView
+	operation render.OperationView
 }
+
+func (v shiftView) Subject() string { return output.PoolID(v.GetName()) }
+
+func (shiftView) Reason() string { return "" }
+
+func (v shiftView) Waiting(now time.Time) string { return v.operation.Waiting(now) }
+
+func (v shiftView) WaitID() string { return v.operation.WaitID() }
+
+func (v shiftView) Lines(st output.Style, now time.Time, _ time.Duration, _ string) []string {
+	lines := strings.Split(v.Plain(), "; ")
+	if wait := v.Waiting(now); wait != "" {
+		lines = append(lines, st.Indented(st.Dim, wait)...)
+	}
+	return lines
+}
+
+type splitView struct{ *doproxyv1.Split }
 
 func (v splitView) Plain() string {
 	text := view.SplitText(v.Split)

@@ -34,7 +34,7 @@ func pollShiftOnOlderAgent(s *session.Session, begun *doproxyv1.Split) (*doproxy
 		case now.GetRemainingSteps() == 0 && len(now.GetLaggingNodes()) == 0:
 			return now, nil
 		default:
-			d.Show(splitView{output.Sanitized(now)})
+			d.Show(shiftView{splitView: splitView{output.Sanitized(now)}})
 		}
 	}
 }

@@ -110,14 +110,22 @@ func (d *Display) Show(w View) {
 	d.announceWait(w)
 }
 
+// waiter is a View of an operation that may have a wait. See render.OperationView.
+type waiter interface {
+	Waiting(now time.Time) string
+	WaitID() string
+}
+
 // announceWait prints one line for each wait, also if its counts change, or if it alternates with another.
 func (d *Display) announceWait(w View) {
-	op, isOperation := w.(render.OperationView)
-	if !isOperation || op.GetWait() == nil || d.waits[op.WaitID()] {
+	op, canWait := w.(waiter)
+	if !canWait || d.waits[op.WaitID()] {
 		return
 	}
-	d.waits[op.WaitID()] = true
-	d.line(output.JoinColon(op.Subject(), op.Waiting(d.s.Options.Now())))
+	if wait := op.Waiting(d.s.Options.Now()); wait != "" {
+		d.waits[op.WaitID()] = true
+		d.line(output.JoinColon(w.Subject(), wait))
+	}
 }
 
 // ShowLog prints a log above the progress, under a heading.

@@ -1,15 +1,16 @@
-// Package shift analyzes each step of a traffic shift, and advances it or rolls it back. The steps are in the pool's record, so a new
-// leader continues a shift. It repeats the analysis of the current step.
+// Package shift collects the evidence about each step of a traffic shift for package judge, and advances the shift or rolls it back. The
+// steps are in the pool's record, so a new leader continues a shift. It repeats the analysis of the current step.
 package shift
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
 	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/internal/controller/probes"
 	"github.com/doproxy/doproxy/internal/model/condition"
-	"github.com/doproxy/doproxy/internal/model/probing"
+	"github.com/doproxy/doproxy/internal/model/judge"
 	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/internal/model/verdict"
@@ -19,8 +20,8 @@ import (
 const (
 	// sampleInterval matches how often nodes write samples, which do not trigger a pass.
 	sampleInterval = 2 * time.Second
-	// candidate stands for the analyzed pool in a history, in place of a canary's generation.
-	candidate = -1
+	// recountInterval is how often the counts in a wait's message are renewed, which costs a write to the store.
+	recountInterval = 10 * time.Second
 )
 
 // step identifies one step of one shift.
@@ -28,12 +29,6 @@ type step struct {
 	pool      string
 	started   int64
 	remaining int
-}
-
-// history is the evidence about one step.
-type history struct {
-	clients verdict.Comparison
-	probes  probing.Series
 }
 
 type controller struct {
@@ -73,59 +68,114 @@ func (c *controller) plan(v control.View) (plan control.Plan) {
 		plan.Next = timing.Sooner(plan.Next, v.Now.Add(sampleInterval))
 		if p.Shift.IsHeld {
 			if serving.CheckDeclared(v.State, p) == nil {
-				plan.Groups = append(plan.Groups, c.write(p, nil, condition.TrafficShifted,
-					fmt.Sprintf("traffic goes to %s, as declared", inventory.WeightsOf(p.Name, p.Backend.Split))))
+				message := fmt.Sprintf("traffic goes to %s, as declared", inventory.WeightsOf(p.Name, p.Backend.Split))
+				plan.Groups = append(plan.Groups, c.write(p, nil, inventory.Event{Type: condition.TrafficShifted, Pool: p.Name, Message: message}))
 			}
 			continue
 		}
 		key := step{p.Name, p.Shift.Started.UnixNano(), len(p.Shift.Steps)}
-		h, ok := known[key]
-		if !ok {
-			h = &history{clients: verdict.Begin(v.Now, candidate)}
-		}
-		h.clients = h.clients.Observe(v.Now, samples(v.State, p))
-		c.histories[key] = h
-
-		passed, failure := judge(v, p, &h.clients)
-		isQuiet := verdict.Count(h.clients.Canary).Requests < alone.MinRequests
-		if isQuiet && failure == "" {
-			failure = h.probeRejection(p.Shift.Candidate, v.Now)
-			c.scheduler.Plan(&plan, h.probeNeed(v.State, p.Shift, v.Now), c.probe, v.Now)
-		}
-		switch {
-		case failure != "":
-			next := fail(v.State, p, failure)
-			plan.Groups = append(plan.Groups, c.write(p, next, condition.TrafficReverted, serving.DescribeFailedShift(next)))
-		case awaitsResponses(v, p.Shift, &h.clients):
-		case passed && !serving.IsShiftPaused(v.State, p):
-			next, outcome := new(*p.Shift), "passed its analysis"
-			if next.Steps = p.Shift.Steps[1:]; next.IsActive() {
-				next.Weights = next.Steps[0]
-			}
-			if next.IsUnverified = isQuiet; isQuiet {
-				outcome = "is unverified, because it got too few requests"
-			}
-			plan.Groups = append(plan.Groups, c.write(p, next, condition.TrafficShifted,
-				fmt.Sprintf("pool %s %s; traffic goes to %s", p.Shift.Candidate, outcome, next.Weights)))
-		}
+		c.histories[key] = cmp.Or(known[key], &history{began: v.Now})
+		c.planStep(&plan, v, p, c.histories[key])
 	}
 	return plan
 }
 
-// write returns the transaction that replaces a pool's shift.
-func (c *controller) write(p *inventory.Pool, s *inventory.Shift, event inventory.EventType, message string) control.Group {
-	next := *p
-	next.Shift = s
-	group := control.Group{Events: []inventory.Event{{Type: event, Pool: p.Name, Message: message}}}
-	group.Writes.Add(inventory.Put(c.keys, &next))
-	return group
+// planStep adds the probes of a pool's current step to a plan, and its wait or the write that ends it.
+func (c *controller) planStep(plan *control.Plan, v control.View, p *inventory.Pool, h *history) {
+	if o := serving.CheckAvailable(v.State, p.Name, p.Shift.Candidate); o != nil {
+		plan.Groups = append(plan.Groups, c.fail(v.State, p, outcome{failure: o.String()}))
+		return
+	}
+
+	result := c.judgeStep(plan, v, p, h)
+	switch o := h.outcomeOf(v.State, p, result, v.Now); {
+	case o.failure != "":
+		plan.Groups = append(plan.Groups, c.fail(v.State, p, o))
+	case o.wait != nil:
+		plan.Report.Waits = append(plan.Report.Waits, reportedWait(v, p, *o.wait))
+	case !serving.IsShiftPaused(v.State, p):
+		plan.Groups = append(plan.Groups, c.advance(p, h, result))
+	}
 }
 
-// fail ends a pool's shift, and rolls it back if the previous pools can serve.
-func fail(st *inventory.State, p *inventory.Pool, reason string) *inventory.Shift {
-	next := p.Shift.RolledBack(reason)
-	if o := serving.CheckMove(st, p.Name, p.Shift.Weights, next.Weights); o != nil {
-		next.Weights, next.RollbackReason = p.Shift.Weights, fmt.Sprintf("%s, but %s", reason, o)
+// judgeStep observes a step, adds the probes that it needs to a plan, and returns the judge's result.
+func (c *controller) judgeStep(plan *control.Plan, v control.View, p *inventory.Pool, h *history) judge.Result {
+	s := p.Shift
+	target := v.State.Pools.Get(s.Candidate)
+	if h.clients.Since.IsZero() {
+		h.restart(target, v.Now)
 	}
-	return next
+	h.clients = h.clients.Observe(v.Now, samples(v.State, p))
+
+	evidence := h.evidence(v.State, p, v.Now)
+	rules := h.rules(target, s)
+	result := judge.Change(evidence, rules, v.Now)
+	switch {
+	case result.Verdict == judge.Outage:
+		h.outage = new(result)
+	case h.outage == nil:
+	case hasRecovered(evidence, h.outage.Basis): // the failures so far say nothing about the candidate
+		h.restart(target, v.Now)
+		return c.judgeStep(plan, v, p, h)
+	default:
+		result = *h.outage
+	}
+
+	c.scheduler.Plan(plan, h.probeNeed(v.State, s, judge.NeedsProbes(evidence, rules, v.Now)), c.probe, v.Now)
+	return result
+}
+
+// reportedWait completes the wait of a pool's shift. It keeps the one in the report if that differs only in counts, and is recent.
+func reportedWait(v control.View, p *inventory.Pool, w inventory.Wait) inventory.Wait {
+	w.Pool = p.Name
+	w.Counted = v.Now.Truncate(recountInterval).UTC()
+	w.Until = w.Until.Round(0).UTC() // as it is read back from the store
+
+	reported := serving.ShiftWait(v.State, p)
+	isSameWait := reported != nil && reported.Reason == w.Reason && reported.Until.Equal(w.Until)
+	if isSameWait && (reported.Message == w.Message || reported.Counted.Equal(w.Counted)) {
+		return *reported
+	}
+	return w
+}
+
+// advance returns the transaction that ends a step which has passed.
+func (c *controller) advance(p *inventory.Pool, h *history, result judge.Result) control.Group {
+	next := *p.Shift
+	next.Steps = next.Steps[1:]
+	if next.IsActive() {
+		next.Weights = next.Steps[0]
+	}
+	next.Before = h.before(p.Shift)
+	next.Result = recordOf(result)
+	next.IsUnverified = next.Result.Verdict != inventory.VerdictPassed
+
+	how := "passed its analysis"
+	if next.IsUnverified {
+		how = "is unverified"
+	}
+	message := fmt.Sprintf("pool %s %s: %s; traffic goes to %s", next.Candidate, how, next.Result.Message, next.Weights)
+	return c.write(p, &next, inventory.Event{Type: condition.TrafficShifted, Pool: p.Name, Message: message})
+}
+
+// fail returns the transaction that ends a pool's shift. It rolls back unless clients would fare worse with the previous pools.
+func (c *controller) fail(st *inventory.State, p *inventory.Pool, o outcome) control.Group {
+	next := p.Shift.RolledBack(o.failure)
+	if obstacle := serving.CheckMove(st, p.Name, p.Shift.Weights, next.Weights); obstacle != nil {
+		o.whyStay = obstacle.String()
+	}
+	if o.whyStay != "" {
+		next.Weights = p.Shift.Weights
+		next.RollbackReason += ", but " + o.whyStay
+	}
+	return c.write(p, next, inventory.Event{Type: condition.TrafficReverted, Pool: p.Name, Message: serving.DescribeFailedShift(next)})
+}
+
+// write returns the transaction that replaces a pool's shift.
+func (c *controller) write(p *inventory.Pool, s *inventory.Shift, events ...inventory.Event) control.Group {
+	next := *p
+	next.Shift = s
+	group := control.Group{Events: events}
+	group.Writes.Add(inventory.Put(c.keys, &next))
+	return group
 }

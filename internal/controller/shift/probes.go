@@ -1,48 +1,60 @@
 package shift
 
 import (
-	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/doproxy/doproxy/internal/model/probing"
-	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
 
-const (
-	// probeDelay lets the clients of a busy step make probes unnecessary.
-	probeDelay = 2 * sampleInterval
-	// probeTime is for how long a quiet candidate is probed while it passes.
-	probeTime = 6 * time.Second
-)
-
-// probeRejection returns why the probes of a step fail it, or "". They stand in for the clients of a step that has too few.
-func (h *history) probeRejection(pool string, now time.Time) string {
-	evidence := probing.Summarize(h.probes.Results())
-	r := evidence.Threshold(verdict.Gross).Judge(evidence.New, now)
-	previous := evidence.Old.Since(r.Start)
-	doPreviousWork := previous.Requests >= probing.SlowFailures && previous.Ratio() < verdict.Gross.Ratio/2
-	if r.Verdict != verdict.Bad || !doPreviousWork {
-		return ""
-	}
-	return fmt.Sprintf("pool %s failed %d of %d probes (%s)", pool, r.Counts.Failures, r.Counts.Requests, evidence.Failure)
-}
-
-// probeNeed returns the probes of a quiet step.
-func (h *history) probeNeed(st *inventory.State, s *inventory.Shift, now time.Time) probing.Need {
-	previous := slices.DeleteFunc(slices.Sorted(maps.Keys(s.Previous)), func(pool string) bool { return pool == s.Candidate })
-	need := probing.Need{Series: &h.probes, NotBefore: h.clients.Since.Add(probeDelay), Old: healthyServers(st, previous...)}
-
-	evidence := probing.Summarize(h.probes.Results())
-	isEarly := len(h.probes.Results()) == 0 || now.Before(need.NotBefore.Add(probeTime))
-	isFailing := len(evidence.New) > 0 && evidence.New[len(evidence.New)-1].Failures > 0
-	failsOnBoth := evidence.Old.Since(time.Time{}).Failures >= verdict.Gross.MinFailures
-	if isEarly || (isFailing && !failsOnBoth) {
+// probeNeed returns the probes of a step. The previous pools get those of the candidate, so that the results can be compared.
+func (h *history) probeNeed(st *inventory.State, s *inventory.Shift, needsNew bool) probing.Need {
+	previous := othersIn(s.Previous, s)
+	old := healthyServers(withChecksOf(st, s.Candidate, previous), previous...)
+	need := probing.Need{Series: &h.probes, Baseline: old, Old: old, IsWaiting: h.outage != nil}
+	if needsNew || need.IsWaiting {
 		need.New = healthyServers(st, s.Candidate)
 	}
 	return need
+}
+
+// othersIn returns the pools that have one of some weights, without a shift's candidate.
+func othersIn(weights inventory.SplitWeights, s *inventory.Shift) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(weights)), func(pool string) bool { return pool == s.Candidate })
+}
+
+// withChecksOf returns a state in which some pools declare the checks of a source, or none if that has none.
+func withChecksOf(st *inventory.State, source string, pools []string) *inventory.State {
+	next := *st
+	for _, name := range pools {
+		if p, from := st.Pools.Get(name), st.Pools.Get(source); p != nil && from != nil {
+			probed := *p
+			probed.Rollout = from.Rollout
+			next.Pools.Set(name, &probed)
+		}
+	}
+	return &next
+}
+
+// isEnforced reports whether the candidate's check of a path counts although it failed before the shift. It does unless the previous
+// pools have the same check and the same image.
+func isEnforced(st *inventory.State, s *inventory.Shift, path string) bool {
+	target := st.Pools.Get(s.Candidate)
+	isDeclared := func(c inventory.RolloutCheck) bool {
+		return c.Path == path && slices.Contains(target.RolloutChecks(), c)
+	}
+	return slices.ContainsFunc(othersIn(s.Previous, s), func(name string) bool {
+		p := st.Pools.Get(name)
+		return p == nil || imageOf(p) != imageOf(target) || !slices.ContainsFunc(p.RolloutChecks(), isDeclared)
+	})
+}
+
+func imageOf(p *inventory.Pool) string {
+	if c := p.Template.Container; c != nil {
+		return c.Image
+	}
+	return p.Template.Image
 }
 
 func healthyServers(st *inventory.State, pools ...string) probing.Target {

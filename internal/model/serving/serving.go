@@ -44,9 +44,18 @@ func IsFailing(st *inventory.State, d *inventory.Droplet) bool {
 		slices.ContainsFunc(st.SortedNodes(), func(n *inventory.Node) bool { return slices.Contains(n.FailingDroplets, d.Name) })
 }
 
-// CheckPool returns why a pool cannot serve clients of an owner's split, or nil. Maintenance of the owner is no obstacle, because it
-// applies at any weights.
+// CheckPool returns why a pool cannot serve clients of an owner's split, or nil.
 func CheckPool(st *inventory.State, owner, pool string) *Obstacle {
+	o := CheckAvailable(st, owner, pool)
+	if o == nil && verdict.ReportOf(st, pool).IsBad(verdict.Gross) {
+		return &Obstacle{pool, "fails most of its requests", "repair it first", false}
+	}
+	return o
+}
+
+// CheckAvailable is CheckPool regardless of the pool's responses. Maintenance of the owner is no obstacle, because it applies at any
+// weights.
+func CheckAvailable(st *inventory.State, owner, pool string) *Obstacle {
 	switch p := st.Pools.Get(pool); {
 	case pool != owner && IsInMaintenance(p):
 		return &Obstacle{pool, "is in maintenance", "end its maintenance first", false}
@@ -54,8 +63,6 @@ func CheckPool(st *inventory.State, owner, pool string) *Obstacle {
 		return &Obstacle{pool, "has no healthy droplet", "scale it up first", true}
 	case p.Desired == 0 && p.Members == nil:
 		return &Obstacle{pool, "is scaled to 0", "scale it up first", true}
-	case verdict.ReportOf(st, pool).IsBad(verdict.Gross):
-		return &Obstacle{pool, "fails most of its requests", "repair it first", false}
 	}
 	return nil
 }

@@ -135,6 +135,7 @@ func (s *Service) shiftStep(step change.Step) operation {
 		}
 		m = inProgress(api.PoolName(p.Name), "Shifting the traffic of "+p.Name)
 		m.Message = shiftMessage(st, p)
+		m.Wait = view.WaitToProto(serving.ShiftWait(st, p))
 		switch shift := cmp.Or(p.Shift, new(inventory.Shift)); {
 		case !shift.Started.Equal(step.Time):
 			err = api.WithOutcome(change.Failed("another change replaced this shift", fix), api.OutcomeSuperseded)
@@ -146,6 +147,9 @@ func (s *Service) shiftStep(step change.Step) operation {
 			m.State = pb.Operation_STATE_SUCCEEDED
 			if shift.IsUnverified {
 				m.Outcome = api.OutcomeUnverified
+			}
+			if shift.Result != nil {
+				m.Evidence = []*pb.Evidence{view.GuardEvidence(shift.Candidate, shift.Result)}
 			}
 		}
 		return m, next, err

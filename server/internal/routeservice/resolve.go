@@ -12,6 +12,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/txn"
 )
@@ -26,6 +27,8 @@ type Service struct {
 	pb.UnimplementedRouteServiceServer
 
 	Store *txn.Store
+	// Baseline returns what the clients of some pools have got lately. It is nil if that is unknown.
+	Baseline func(ctx context.Context, pools []string) inventory.ShiftBaseline
 }
 
 // CheckRoute implements pb.RouteServiceServer.

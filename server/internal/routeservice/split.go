@@ -43,13 +43,14 @@ func (s *Service) GetSplit(_ context.Context, req *pb.GetSplitRequest) (*pb.Spli
 func (s *Service) ShiftTraffic(ctx context.Context, req *pb.ShiftTrafficRequest) (*pb.Split, error) {
 	m := txn.For(req, fmt.Sprintf("shift %s %s=%d steps=%v force=%t",
 		req.GetName(), req.GetTarget(), req.GetWeight(), req.GetSteps(), req.GetForce()))
+	before := s.baselineOf(ctx, req)
 	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[*pb.Split], err error) {
 		p, err := s.findOwner(st, req.GetName())
 		if err != nil {
 			return d, err
 		}
 		next := *p
-		if next.Shift, err = requestedShift(st, p, req); err != nil {
+		if next.Shift, err = requestedShift(st, p, req, before); err != nil {
 			return d, err
 		}
 		if next.Shift != p.Shift {
@@ -74,6 +75,31 @@ func (s *Service) ShiftTraffic(ctx context.Context, req *pb.ShiftTrafficRequest)
 	return out.Result, err
 }
 
+// baselineOf returns what clients got before the shift that a request begins. The statistics are of whole pools, so they say nothing about
+// a split of single routes.
+func (s *Service) baselineOf(ctx context.Context, req *pb.ShiftTrafficRequest) (unknown inventory.ShiftBaseline) {
+	isAnalyzed := !req.GetRollback() && !req.GetForce() && !req.GetValidateOnly()
+	st, err := s.Store.State()
+	if err != nil || !isAnalyzed || s.Baseline == nil {
+		return unknown
+	}
+
+	p, err := s.findOwner(st, req.GetName())
+	switch {
+	case err != nil, p.Backend.HasRouteSplit(): // the transaction reports an error
+		return unknown
+	case p.Shift.IsActive(): // the new shift has the same previous weights
+		return p.Shift.Before
+	}
+	current := p.SplitWeights()
+	goal := withWeight(p, req.GetTarget(), int(req.GetWeight()))
+	previous := slices.DeleteFunc(p.SplitPools(), func(pool string) bool { return goal[pool] >= current[pool] })
+	if len(previous) == 0 { // no names would select all pools
+		return unknown
+	}
+	return s.Baseline(ctx, previous)
+}
+
 func (s *Service) findOwner(st *inventory.State, resource string) (*inventory.Pool, error) {
 	name, err := api.ParsePool("name", resource)
 	if err != nil {
@@ -87,7 +113,9 @@ func (s *Service) findOwner(st *inventory.State, resource string) (*inventory.Po
 }
 
 // requestedShift returns the pool's shift after a request. A repeated request returns the current one.
-func requestedShift(st *inventory.State, p *inventory.Pool, req *pb.ShiftTrafficRequest) (*inventory.Shift, error) {
+func requestedShift(
+	st *inventory.State, p *inventory.Pool, req *pb.ShiftTrafficRequest, before inventory.ShiftBaseline,
+) (*inventory.Shift, error) {
 	if err := checkShift(p, req); err != nil {
 		return nil, err
 	}
@@ -116,6 +144,7 @@ func requestedShift(st *inventory.State, p *inventory.Pool, req *pb.ShiftTraffic
 	}
 	next.Steps = append(next.Steps, goal)
 	next.Weights = next.Steps[0]
+	next.Before = before
 	gain := func(pool string) int { return goal[pool] - next.Previous[pool] }
 	next.Candidate = slices.MaxFunc(p.SplitPools(), func(a, b string) int { return gain(a) - gain(b) })
 	policy := &inventory.RolloutPolicy{Canary: new(inventory.Canary)}

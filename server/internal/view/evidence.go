@@ -37,7 +37,11 @@ func rolloutEvidence(p *inventory.Pool, r *inventory.Rollout, updated int32) *pb
 
 // rolloutWait returns what a rollout waits for, or nil.
 func rolloutWait(st *inventory.State, r *inventory.Rollout) *pb.Wait {
-	w := release.WaitOf(st, r)
+	return WaitToProto(release.WaitOf(st, r))
+}
+
+// WaitToProto returns a reported wait in the form of an operation's, or nil for nil.
+func WaitToProto(w *inventory.Wait) *pb.Wait {
 	if w == nil {
 		return nil
 	}
