@@ -11,8 +11,8 @@ import (
 	"github.com/doproxy/doproxy/fleet/internal/text"
 	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/eligibility"
+	"github.com/doproxy/doproxy/internal/model/judge"
 	"github.com/doproxy/doproxy/internal/model/release"
-	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -39,11 +39,24 @@ func advanceStagedBackend(p *draft.Proposal, evidence *Evidence) {
 	case !canContinueTest(p.View, staged.Node):
 		chooseFirstNode(p, staged)
 	default:
-		if why := stagedFault(p.Pool, evidence, staged); why != "" {
-			rollBackBackend(p, staged, why)
-			return
-		}
-		confirmBackend(p, evidence, staged)
+		testBackend(p, evidence, staged)
+	}
+}
+
+// testBackend advances the test of a change on the first node. HAProxy and its health checks come before the judge.
+func testBackend(p *draft.Proposal, evidence *Evidence, staged *inventory.StagedBackend) {
+	if why := stagedFault(p.Pool, evidence, staged); why != "" {
+		rollBackBackend(p, staged, why)
+		return
+	}
+	if !staged.Applied.IsZero() {
+		judgeBackend(p, evidence, staged)
+		return
+	}
+	if p.View.State.Nodes.Get(staged.Node).AppliedFor(p.Name()) >= staged.Mod {
+		next := *staged
+		next.Applied = p.View.Now
+		p.SetStagedBackend(draft.Write{StagedBackend: &next})
 	}
 }
 
@@ -104,7 +117,7 @@ func compareFirstNodes(view *observe.View, a, b string) int {
 	return cmp.Or(cmp.Compare(othersA, othersB), cmp.Compare(addressesA, addressesB), cmp.Compare(leadsA, leadsB), cmp.Compare(a, b))
 }
 
-// stagedFault returns why a staged change must be rolled back, or "".
+// stagedFault returns why HAProxy or its health checks reject a staged change, or "".
 func stagedFault(p *draft.Pool, evidence *Evidence, staged *inventory.StagedBackend) string {
 	first := p.View.State.Nodes.Get(staged.Node)
 	if staged.Applied.IsZero() {
@@ -125,24 +138,12 @@ func stagedFault(p *draft.Pool, evidence *Evidence, staged *inventory.StagedBack
 	if first.HAProxy == observe.HAProxyFailed {
 		return fmt.Sprintf("HAProxy on %s has failed: %s", first.Name, first.Error)
 	}
-	known := evidence.backends[p.Name()]
-	areAllUp := known.downSince.IsZero() // otherwise the health checks give the better reason
-	if _, failure := evidence.checkResult(backendChange, p.Name()); failure != nil && areAllUp {
-		return fmt.Sprintf("a request that works with the previous backend fails with it (%s)", failure)
-	}
-	if !areAllUp {
+	if known := evidence.backends[p.Name()]; !known.downSince.IsZero() {
 		deadline := known.downSince.Add(checkTime(staged.Former)) // until then the others may find them down too
 		p.Notes.WakeAt(deadline)
 		if down := countDownOnFirst(p.View.State, staged); down > 0 && !p.View.Now.Before(deadline) {
 			return fmt.Sprintf("%d %s down on %s and up on the other nodes", down, text.Plural(down, "droplet is", "droplets are"), first.Name)
 		}
-	}
-	if r := verdict.Gross.Compare(known.history.Subject, known.history.Baseline, p.View.Now); r.Verdict == verdict.Bad {
-		return fmt.Sprintf("%s has a higher error rate than the other nodes: %s", first.Name, r.Counts)
-	}
-	result := known.history.Judge(inventory.Canary{Deadline: inventory.Duration(time.Hour)}, p.View.Now)
-	if result.Verdict == inventory.VerdictFailed {
-		return fmt.Sprintf("%s has a higher error rate than the other nodes: %s", first.Name, release.DescribeAnalysis(result))
 	}
 	return ""
 }
@@ -153,25 +154,22 @@ func checkTime(b inventory.Backend) time.Duration {
 	return time.Duration(b.Fall)*time.Duration(b.CheckInterval) + checkMargin
 }
 
-// confirmBackend confirms a change once it has passed its probe, and the first node has run it long enough for a comparison with
-// the others. Without a serving droplet or another node, there is nothing to compare.
-func confirmBackend(p *draft.Proposal, evidence *Evidence, staged *inventory.StagedBackend) {
-	if staged.Applied.IsZero() {
-		if p.View.State.Nodes.Get(staged.Node).AppliedFor(p.Name()) >= staged.Mod {
-			next := *staged
-			next.Applied = p.View.Now
-			p.SetStagedBackend(draft.Write{StagedBackend: &next})
-		}
-		return
+// judgeBackend rolls a change back if it is bad, and applies it once nothing is pending. The first node runs it long enough for a comparison
+// with the others. Without a serving droplet or another node, there is nothing to compare.
+func judgeBackend(p *draft.Proposal, evidence *Evidence, staged *inventory.StagedBackend) {
+	t := evidence.trialOf(p.View.State, p.Stored(), staged, p.View.Now)
+	if hasServing(p.View, p.Name()) && p.View.State.Nodes.Len() > 1 {
+		t.rules.MinTime = p.View.Deadline(staged.Applied, max(stagedTime, checkTime(p.Stored().Backend))).Sub(t.evidence.Began)
 	}
-	isCompared := hasServing(p.View, p.Name()) && p.View.State.Nodes.Len() > 1
-	awaitsProbe, _ := evidence.checkResult(backendChange, p.Name())
-	due := p.View.Deadline(staged.Applied, max(stagedTime, checkTime(p.Stored().Backend)))
-	switch {
-	case awaitsProbe, isCompared && p.View.Now.Before(due):
+
+	areAllUp := evidence.backends[p.Name()].downSince.IsZero() // otherwise the health checks give the better reason
+	switch result := t.judge(p.View.Now); {
+	case result.Verdict == judge.Pending, !areAllUp:
 		p.Notes.WakeAt(p.View.Now.Add(release.AnalysisInterval))
-	case evidence.backends[p.Name()].downSince.IsZero():
-		endStaged(p, staged, staged.Node+" tested it successfully")
+	case result.Verdict == judge.Bad:
+		rollBackBackend(p, staged, result.Message)
+	default:
+		endStaged(p, staged, fmt.Sprintf("after its test on %s, it is %s", staged.Node, describeResult(result)))
 	}
 }
 

@@ -7,10 +7,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/judge"
+	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/probing"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/internal/model/timing"
+	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -24,80 +27,94 @@ const (
 	moveInterval = 10 * time.Second
 )
 
-// changeKind is a kind of change that gets a check.
-type changeKind int
-
-const (
-	routeMove changeKind = iota
-	backendChange
-)
-
-// checkKey identifies a check. version is the generation that would get a moved route, or the revision of a staged backend.
-type checkKey struct {
-	kind    changeKind
-	pool    string
-	probed  string // the pool, or a target of its split
-	version int64
+// moveKey identifies the check of a move.
+type moveKey struct {
+	pool       string
+	probed     string // the pool, or a target of its split
+	generation int64
 }
 
 // UpdateChecks keeps a check for each change in a state that needs one. The change then waits for the probes of CheckNeeds.
 func (e *Evidence) UpdateChecks(s *inventory.State, now time.Time) {
-	if !e.hasChecksOf(s) {
-		e.selectChecks(s, now)
+	// Each probe that ends brings a plan, mostly for the same state.
+	if s.Revision == 0 || s.Revision != e.checked || len(e.moves)+len(e.backendChecks) == 0 {
+		e.selectMoves(s, now)
+		e.selectBackendChecks(s)
+		e.checked = s.Revision
 	}
-	for _, c := range e.checks {
-		c.update(now)
+
+	for _, m := range e.moves {
+		m.update(now)
+	}
+	for pool, c := range e.backendChecks {
+		c.update()
+		t := e.trialOf(s, s.Pools.Get(pool), s.StagedBackends.Get(pool), now)
+		c.needsProbes = judge.NeedsProbes(t.evidence, t.rules, now)
 	}
 }
 
-// hasChecksOf reports whether there are checks, and they were selected for a stored state's revision. Each probe that ends brings a plan,
-// mostly for the same state.
-func (e *Evidence) hasChecksOf(s *inventory.State) bool {
-	for _, c := range e.checks {
-		return s.Revision != 0 && c.with.State.Revision == s.Revision
-	}
-	return false
-}
-
-// selectChecks gives each change a check, and each check its two sides in a state.
-func (e *Evidence) selectChecks(s *inventory.State, now time.Time) {
-	known := e.checks
-	e.checks = map[checkKey]*check{}
-	keep := func(key checkKey, with, without probing.Target) *check {
-		c := known[key]
-		if c == nil {
-			c = &check{readyBy: readyBy(s, key, with.Droplets, now)}
-		}
-		c.with = with
-		c.without = without
-		e.checks[key] = c
-		return c
-	}
-
+// selectMoves gives each move a check, and each check its two sides in a state.
+func (e *Evidence) selectMoves(s *inventory.State, now time.Time) {
+	known := e.moves
+	e.moves = map[moveKey]*move{}
 	for p := range s.Pools.Values() {
-		if checks := checksOfMove(s, p); len(checks) > 0 {
-			taker := withMovingHosts(p)
-			with := withPool(s, taker)
-			without := withoutMove(s, taker)
-			for key, droplets := range checks {
-				keep(key, probing.Target{State: with, Droplets: droplets}, without)
-			}
+		checks := checksOfMove(s, p)
+		if len(checks) == 0 {
+			continue
 		}
-		if staged := s.StagedBackends.Get(p.Name); staged.IsProbed(p) && !staged.Applied.IsZero() {
-			with, without := sidesOfBackendChange(s, p, staged)
-			c := keep(checkKey{backendChange, p.Name, p.Name, int64(staged.Mod)}, with, without)
-			c.isSameApplication = staged.Former.Port == p.Backend.Port
+
+		taker := withMovingHosts(p)
+		with := withPool(s, taker)
+		for key, droplets := range checks {
+			probed := s.Pools.Get(key.probed)
+			without := withoutMove(s, taker, probed)
+			m := known[key]
+			if m == nil {
+				m = &move{readyBy: readyBy(probed, droplets, now), before: reportedCounts(s, without.Droplets)}
+			}
+			m.taker = probed
+			m.with = probing.Target{State: with, Droplets: droplets}
+			m.without = without
+			e.moves[key] = m
 		}
 	}
 }
 
-// readyBy returns until when the droplets of a check that begins now may fail it. Those that have just passed their health check get
-// as long to become ready as in a rollout.
-func readyBy(s *inventory.State, key checkKey, droplets []*inventory.Droplet, now time.Time) time.Time {
-	if key.kind != routeMove {
-		return now
+// reportedCounts returns what the nodes report about the clients of some droplets' pools.
+func reportedCounts(s *inventory.State, droplets []*inventory.Droplet) (sum verdict.Counts) {
+	var pools []string
+	for _, d := range droplets {
+		pools = append(pools, d.Pool)
 	}
-	patience := release.TimeToBecomeReady(s.Pools.Get(key.probed))
+	for _, pool := range lists.Set(pools) {
+		sum = sum.Add(verdict.ReportOf(s, pool).Counts())
+	}
+	return sum
+}
+
+// selectBackendChecks is selectMoves for staged backends.
+func (e *Evidence) selectBackendChecks(s *inventory.State) {
+	known := e.backendChecks
+	e.backendChecks = map[string]*backendCheck{}
+	for pool, staged := range s.StagedBackends.All() {
+		p := s.Pools.Get(pool)
+		if p == nil || !staged.IsProbed(p) || staged.Applied.IsZero() {
+			continue
+		}
+
+		c := known[pool]
+		if c == nil || c.revision != staged.Mod {
+			c = &backendCheck{revision: staged.Mod, comparesClientErrors: changesHeaders(p, staged) && staged.Former.Port == p.Backend.Port}
+		}
+		c.with, c.without = sidesOfBackendChange(s, p, staged)
+		e.backendChecks[pool] = c
+	}
+}
+
+// readyBy returns until when the droplets of a move's check that begins now may fail it. Those that have just passed their health check
+// get as long to become ready as in a rollout.
+func readyBy(p *inventory.Pool, droplets []*inventory.Droplet, now time.Time) time.Time {
+	patience := release.TimeToBecomeReady(p)
 	isStarting := func(d *inventory.Droplet) bool { return d.Upstream == nil && now.Sub(d.Served) < patience }
 	if slices.ContainsFunc(droplets, isStarting) {
 		return now.Add(patience)
@@ -105,36 +122,54 @@ func readyBy(s *inventory.State, key checkKey, droplets []*inventory.Droplet, no
 	return now
 }
 
-// CheckNeeds returns the probes that the checks of all pools need, in the same order for the same state.
-func (e *Evidence) CheckNeeds() iter.Seq[probing.Need] {
-	return func(yield func(probing.Need) bool) {
-		for _, key := range slices.SortedFunc(maps.Keys(e.checks), checkKey.compare) {
-			if need, isNeeded := e.checks[key].need(); isNeeded && !yield(need) {
+// CheckNeeds returns the probes that the checks of all pools need, in the same order for the same state. Each need has the variant of
+// send that must send them.
+func (e *Evidence) CheckNeeds(send Prober) iter.Seq2[probing.Need, Prober] {
+	return func(yield func(probing.Need, Prober) bool) {
+		for _, c := range lists.ByKey(e.backendChecks) {
+			own := send
+			if c.comparesClientErrors {
+				own = failingNewClientErrors(send, c.without.State)
+			}
+			if !yield(c.need(), own) {
+				return
+			}
+		}
+		for _, key := range slices.SortedFunc(maps.Keys(e.moves), moveKey.compare) {
+			if m := e.moves[key]; !m.hasPassed() && !yield(m.need(), send) {
 				return
 			}
 		}
 	}
 }
 
-func (k checkKey) compare(other checkKey) int {
-	return cmp.Or(cmp.Compare(k.pool, other.pool), cmp.Compare(k.kind, other.kind),
-		cmp.Compare(k.probed, other.probed), cmp.Compare(k.version, other.version))
+func (k moveKey) compare(other moveKey) int {
+	return cmp.Or(cmp.Compare(k.pool, other.pool), cmp.Compare(k.probed, other.probed), cmp.Compare(k.generation, other.generation))
 }
 
-// checkResult returns whether a change still waits for a check, and the failure of the newest check that has one.
-func (e *Evidence) checkResult(kind changeKind, pool string) (isPending bool, failure error) {
-	var newest checkKey
-	for key, c := range e.checks {
-		if key.kind != kind || key.pool != pool {
-			continue
-		}
-		isPending = isPending || c.runs == 0
-		if c.failure != nil && cmp.Or(cmp.Compare(key.probed, newest.probed), cmp.Compare(key.version, newest.version)) > 0 {
-			newest = key
-			failure = c.failure
+// decidingMove returns the check of a pool's move that matters most: one that blocks it, or else one that holds it, and the newest of
+// those. It is nil if the move has no check.
+func (e *Evidence) decidingMove(pool string) *move {
+	var keys []moveKey
+	for key := range e.moves {
+		if key.pool == pool {
+			keys = append(keys, key)
 		}
 	}
-	return isPending, failure
+	if len(keys) == 0 {
+		return nil
+	}
+
+	weight := func(key moveKey) int {
+		switch m := e.moves[key]; {
+		case m.isBlocked():
+			return 2
+		case !m.hasPassed():
+			return 1
+		}
+		return 0
+	}
+	return e.moves[slices.MaxFunc(keys, func(a, b moveKey) int { return cmp.Or(cmp.Compare(weight(a), weight(b)), a.compare(b)) })]
 }
 
 // sharedMoveTime returns until when a pool whose move has passed waits for the others. It is zero if none of them awaits the result of
@@ -142,15 +177,14 @@ func (e *Evidence) checkResult(kind changeKind, pool string) (isPending bool, fa
 func (e *Evidence) sharedMoveTime(pool string) time.Time {
 	var own, latest time.Time
 	isAnyUnprobed := false
-	for key, c := range e.checks {
+	for key, m := range e.moves {
 		switch {
-		case key.kind != routeMove:
-		case !c.hasPassed():
-			isAnyUnprobed = isAnyUnprobed || c.isUnprobed()
+		case !m.hasPassed():
+			isAnyUnprobed = isAnyUnprobed || m.isUnprobed()
 		case key.pool == pool:
-			own = timing.Later(own, c.lastRunEnded())
+			own = timing.Later(own, m.ended)
 		default:
-			latest = timing.Later(latest, c.lastRunEnded())
+			latest = timing.Later(latest, m.ended)
 		}
 	}
 	if !isAnyUnprobed {
@@ -165,21 +199,16 @@ func (e *Evidence) sharedMoveTime(pool string) time.Time {
 // IsProbingManyMoves reports whether there are many checks, and a move still awaits the result of its first probe.
 func (e *Evidence) IsProbingManyMoves() bool {
 	const many = 20
-	if len(e.checks) <= many {
+	if len(e.moves)+len(e.backendChecks) <= many {
 		return false
 	}
-	for key, c := range e.checks {
-		if key.kind == routeMove && c.isUnprobed() {
+	for _, m := range e.moves {
+		if m.isUnprobed() {
 			return true
 		}
 	}
 	return false
 }
-
-func (c *check) isUnprobed() bool { return c.runs == 0 && c.run.attempts == 0 }
-
-// lastRunEnded is valid until another run begins, and so for a check that has passed.
-func (c *check) lastRunEnded() time.Time { return c.next.Add(-probing.SlowPace) }
 
 // withMovingHosts returns a pool with only the hosts that are moving, if it lists any. The old pool may reject the others.
 func withMovingHosts(p *inventory.Pool) *inventory.Pool {
@@ -209,8 +238,9 @@ func withPool(s *inventory.State, p *inventory.Pool) *inventory.State {
 	return &changed
 }
 
-// withoutMove returns a pool that keeps routes of taker. It gets the claims of taker, so that both are probed with the same URL.
-func withoutMove(s *inventory.State, taker *inventory.Pool) probing.Target {
+// withoutMove returns a pool that keeps routes of taker. It gets the claims of taker and the declared checks of the probed pool, so that
+// both are probed with the same URLs.
+func withoutMove(s *inventory.State, taker, probed *inventory.Pool) probing.Target {
 	i := slices.IndexFunc(taker.PendingRoutes, func(r inventory.PendingRoute) bool {
 		return r.From != taker.Name && s.Pools.Get(r.From) != nil && len(serving.ServersOfRoutes(s, s.Pools.Get(r.From))) > 0
 	})
@@ -220,6 +250,7 @@ func withoutMove(s *inventory.State, taker *inventory.Pool) probing.Target {
 
 	keeper := *s.Pools.Get(taker.PendingRoutes[i].From)
 	servers := preferHealthy(s, serving.ServersOfRoutes(s, &keeper))
+	keeper.Rollout = probed.Rollout
 	b := &keeper.Backend
 	b.TargetOnly = false
 	b.Hosts = taker.Backend.Hosts
@@ -232,6 +263,13 @@ func withoutMove(s *inventory.State, taker *inventory.Pool) probing.Target {
 
 	without := withPool(s, &keeper)
 	without.Pools.Delete(taker.Name)
+	for _, d := range servers {
+		if target := without.Pools.Get(d.Pool); target != nil && target.Rollout != probed.Rollout { // a target of the keeper's split
+			checked := *target
+			checked.Rollout = probed.Rollout
+			without.Pools.Set(d.Pool, &checked)
+		}
+	}
 	return probing.Target{State: without, Droplets: servers}
 }
 
@@ -253,14 +291,14 @@ func sidesOfBackendChange(s *inventory.State, p *inventory.Pool, staged *invento
 
 // checksOfMove groups the droplets that would get a pool's routes by pool and generation. A fix must not vouch for the release that it
 // replaces, nor one side of a split for the other.
-func checksOfMove(s *inventory.State, p *inventory.Pool) map[checkKey][]*inventory.Droplet {
+func checksOfMove(s *inventory.State, p *inventory.Pool) map[moveKey][]*inventory.Droplet {
 	if len(p.PendingRoutes) == 0 {
 		return nil
 	}
 
-	all := map[checkKey][]*inventory.Droplet{}
+	all := map[moveKey][]*inventory.Droplet{}
 	for _, d := range serving.ServersOfRoutes(s, p) {
-		key := checkKey{routeMove, p.Name, d.Pool, d.Generation}
+		key := moveKey{p.Name, d.Pool, d.Generation}
 		all[key] = append(all[key], d)
 	}
 	return all

@@ -1,10 +1,14 @@
 package rollout
 
 import (
+	"context"
 	"errors"
+	"maps"
+	"net/netip"
 	"testing"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/judge"
 	"github.com/doproxy/doproxy/internal/model/probing"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
@@ -12,106 +16,206 @@ import (
 
 var checkStart = time.Unix(1_800_000_000, 0)
 
-// runOnce runs a check until its first run ends. Each probe takes some time, and gets the failure that respond returns.
-func runOnce(c *check, took time.Duration, respond func(*inventory.State) error) (probes int, lasted time.Duration) {
-	var scheduler probing.Scheduler
-	now := checkStart
-	for c.update(now); c.runs == 0; c.update(now) {
-		need, _ := c.need()
-		due, next := scheduler.Start(need, now)
-		for _, probe := range due {
-			next = now.Add(took)
-			scheduler.End(probe, probing.Result{Sent: now, Ended: next, IsKnown: true, Failure: respond(probe.State)})
-			probes++
-		}
-		now = next
+// respond returns the failure of a probe under a state.
+type respond func(*inventory.State) error
+
+// prober sends the probes of checks in simulated time. Each takes some time.
+type prober struct {
+	took    time.Duration
+	respond respond
+
+	scheduler probing.Scheduler
+	elapsed   time.Duration
+	sent      int
+}
+
+func (p *prober) now() time.Time { return checkStart.Add(p.elapsed) }
+
+// runUntil sends probes until isOver returns true, which may update the evidence, or for ten minutes.
+func (p *prober) runUntil(e *Evidence, isOver func() bool) {
+	send := func(_ context.Context, s *inventory.State, _ *inventory.Droplet) (bool, error) {
+		return true, p.respond(s)
 	}
-	return probes, now.Sub(checkStart)
+	for end := p.elapsed + 10*time.Minute; p.elapsed < end && !isOver(); p.elapsed += 100 * time.Millisecond {
+		for need, send := range e.CheckNeeds(send) {
+			began := p.now()
+			due, _ := p.scheduler.Start(need, began)
+			for _, probe := range due {
+				isKnown, failure := send(context.Background(), probe.State, probe.Droplet)
+				p.scheduler.End(probe, probing.Result{Sent: began, Ended: began.Add(p.took), IsKnown: isKnown, Failure: failure})
+				p.sent++
+			}
+			if len(due) > 0 {
+				p.elapsed += p.took
+			}
+		}
+	}
 }
 
-func newTarget() probing.Target {
-	return probing.Target{State: &inventory.State{}, Droplets: []*inventory.Droplet{{}}}
+// runMove probes a move until it has passed or is blocked.
+func (p *prober) runMove(m *move) {
+	p.runUntil(&Evidence{moves: map[moveKey]*move{{}: m}}, func() bool {
+		m.update(p.now())
+		return m.hasPassed() || m.isBlocked()
+	})
 }
 
-func TestChangedPortIsComparedWithThePreviousOne(t *testing.T) {
+func newMove() *move {
+	target := func(name, address string) probing.Target {
+		return probing.Target{State: &inventory.State{}, Droplets: []*inventory.Droplet{{Name: name, PrivateIPv4: netip.MustParseAddr(address)}}}
+	}
+	return &move{check: check{with: target("new", "10.0.0.1"), without: target("old", "10.0.0.2")}, taker: &inventory.Pool{}}
+}
+
+// sides returns a respond with one outcome for each side of a move.
+func sides(m *move, with, without error) respond {
+	return func(s *inventory.State) error {
+		return map[*inventory.State]error{m.with.State: with, m.without.State: without}[s]
+	}
+}
+
+// judgeChange returns the result of a backend change on one node without clients. with and without are the outcomes of its probes.
+func judgeChange(former, next inventory.Backend, with, without error) judge.Result {
 	s := &inventory.State{}
-	s.Pools.Set("web", &inventory.Pool{PoolSpec: inventory.PoolSpec{Name: "web", Backend: inventory.Backend{Port: 81}}})
+	s.Pools.Set("web", &inventory.Pool{PoolSpec: inventory.PoolSpec{Name: "web", Backend: next}})
 	s.Droplets.Set("web-0", &inventory.Droplet{Name: "web-0", Pool: "web", Phase: inventory.Serving})
 	s = s.With(s.Pools, s.Droplets)
-	s.StagedBackends.Set("web", &inventory.StagedBackend{Pool: "web", Former: inventory.Backend{Port: 80}, Applied: checkStart})
-	want := errors.New("status 500")
+	s.Nodes.Set("lb-1", &inventory.Node{Name: "lb-1"})
+	staged := &inventory.StagedBackend{Pool: "web", Former: former, Node: "lb-1", Applied: checkStart}
+	s.StagedBackends.Set("web", staged)
 
+	p := prober{took: time.Millisecond, respond: func(s *inventory.State) error {
+		if b := s.Pools.Get("web").Backend; b.Port == next.Port && maps.Equal(b.RequestHeaders, next.RequestHeaders) {
+			return with
+		}
+		return without
+	}}
 	var e Evidence
-	e.UpdateChecks(s, checkStart)
-	for _, c := range e.checks {
-		runOnce(c, time.Millisecond, func(s *inventory.State) error { return map[uint16]error{81: want}[s.Pools.Get("web").Backend.Port] })
-	}
-	if _, got := e.checkResult(backendChange, "web"); !errors.Is(got, want) {
-		t.Errorf("got the failure %v, want %v", got, want)
+	var result judge.Result
+	p.runUntil(&e, func() bool {
+		e.Observe(s, p.now())
+		e.UpdateChecks(s, p.now())
+		result = e.trialOf(s, s.Pools.Get("web"), staged, p.now()).judge(p.now())
+		return result.Verdict != judge.Pending
+	})
+	return result
+}
+
+var errServer = errors.New("status 500")
+
+func TestChangedPortIsComparedWithThePreviousOne(t *testing.T) {
+	if got := judgeChange(inventory.Backend{Port: 80}, inventory.Backend{Port: 81}, errServer, nil); got.Verdict != judge.Bad {
+		t.Errorf("got %+v, want a bad change", got)
 	}
 }
 
 func TestOnlyNewAndBreakingClientErrorsFailAChange(t *testing.T) {
 	type status = verdict.ClientError
-	serverError := errors.New("status 500")
+	host := inventory.Backend{RequestHeaders: map[string]string{"Host": "app.test"}}
 	for name, tc := range map[string]struct {
-		kind                changeKind
-		without, with, want error
+		next          inventory.Backend
+		without, with error
+		want          judge.Verdict
 	}{
-		"a wrong Host header":      {backendChange, nil, status(400), status(400)},
-		"another virtual host":     {backendChange, nil, status(404), status(404)},
-		"no home page":             {backendChange, status(404), status(404), nil},
-		"a login is required now":  {backendChange, nil, status(401), nil},
-		"an error in place of 404": {backendChange, status(404), serverError, serverError},
-		"a repair":                 {backendChange, serverError, status(404), nil},
-		"another application":      {routeMove, nil, status(404), nil},
+		"a wrong Host header":      {host, nil, status(400), judge.Bad},
+		"another virtual host":     {host, nil, status(404), judge.Bad},
+		"no home page":             {host, status(404), status(404), judge.Verified},
+		"a login is required now":  {host, nil, status(401), judge.Verified},
+		"an error in place of 404": {host, status(404), errServer, judge.Bad},
+		"a repair":                 {host, errServer, status(404), judge.Verified},
+		"an error on both sides":   {host, errServer, errServer, judge.Unverified},
+		"another application":      {inventory.Backend{Port: 81}, nil, status(404), judge.Verified},
 	} {
-		c := &check{with: newTarget(), without: newTarget(), isSameApplication: tc.kind == backendChange}
-		runOnce(c, time.Millisecond, func(s *inventory.State) error {
-			return map[*inventory.State]error{c.with.State: tc.with, c.without.State: tc.without}[s]
-		})
-		if !errors.Is(c.failure, tc.want) {
-			t.Errorf("%s: got the failure %v, want %v", name, c.failure, tc.want)
+		if got := judgeChange(inventory.Backend{}, tc.next, tc.with, tc.without); got.Verdict != tc.want {
+			t.Errorf("%s: got %+v, want the verdict %v", name, got, tc.want)
 		}
 	}
 }
 
-func TestURLThatHangsOnBothSidesIsProbedOnce(t *testing.T) {
-	c := &check{with: newTarget(), without: newTarget()}
-	if got, _ := runOnce(c, 30*time.Second, func(*inventory.State) error { return errors.New("no response") }); got != 2 {
-		t.Errorf("got %d probes, want one of each side", got)
+func TestWorkingMoveTakesOneProbe(t *testing.T) {
+	for _, response := range []error{nil, verdict.ClientError(404)} {
+		m := newMove()
+		p := prober{took: time.Millisecond, respond: sides(m, response, nil)}
+		p.runMove(m)
+		if !m.hasPassed() || p.sent != 1 {
+			t.Errorf("%v: got %+v after %d probes, want a move after one", response, m.result, p.sent)
+		}
+	}
+}
+
+func TestURLThatHangsOnBothSidesDelaysAMoveByTwoTimeouts(t *testing.T) {
+	const timeout = 30 * time.Second
+	m := newMove()
+	p := prober{took: timeout, respond: func(*inventory.State) error { return errors.New("no response") }}
+	p.runMove(m)
+	if want := 2*timeout + time.Second; !m.hasPassed() || p.elapsed > want {
+		t.Errorf("got %+v after %s, want a move within %s", m.result, p.elapsed, want)
+	}
+}
+
+func TestPoolThatHangsBlocksAMoveWhateverItsTimeout(t *testing.T) {
+	for _, timeout := range []time.Duration{time.Second, 5 * time.Second, verdict.MaxProbeSilence} {
+		m := newMove()
+		p := prober{took: timeout, respond: sides(m, errors.New("no response"), nil)}
+		if p.runMove(m); !m.isBlocked() {
+			t.Errorf("%s: got %+v, want a block", timeout, m.result)
+		}
 	}
 }
 
 func TestStartingApplicationFailsNoCheckUntilItShouldBeReady(t *testing.T) {
 	const patience = 30 * time.Second
-	c := &check{with: newTarget(), without: newTarget(), readyBy: checkStart.Add(patience)}
-	badGateway := errors.New("status 502")
-	probes, lasted := runOnce(c, time.Millisecond, func(s *inventory.State) error { return map[*inventory.State]error{c.with.State: badGateway}[s] })
+	m := newMove()
+	m.readyBy = checkStart.Add(patience)
+	p := prober{took: time.Millisecond, respond: sides(m, errors.New("status 502"), nil)}
+	p.runMove(m)
 
-	if !errors.Is(c.failure, badGateway) {
-		t.Errorf("got the failure %v, want %v", c.failure, badGateway)
+	if !m.isBlocked() {
+		t.Errorf("got %+v, want a block", m.result)
 	}
-	if lasted < patience {
-		t.Errorf("the check failed after %s, want at least %s", lasted, patience)
+	if p.elapsed < patience {
+		t.Errorf("the check failed after %s, want at least %s", p.elapsed, patience)
 	}
-	if probes > probing.Budget {
-		t.Errorf("got %d probes, want at most %d", probes, probing.Budget)
+	if p.sent > probing.Budget {
+		t.Errorf("got %d probes, want at most %d", p.sent, probing.Budget)
 	}
 }
 
 func TestOccasionalFailuresWithoutTheChangeDoNotExcuseIt(t *testing.T) {
-	c := &check{with: newTarget(), without: newTarget(), readyBy: checkStart.Add(30 * time.Second)}
-	serverError := errors.New("status 500")
-	sentWithout := 0
-	runOnce(c, time.Millisecond, func(s *inventory.State) error {
-		if s == c.with.State {
-			return serverError
+	for phase := range 4 {
+		m := newMove()
+		m.readyBy = checkStart.Add(30 * time.Second)
+		sentWithout := 0
+		p := prober{took: time.Millisecond, respond: func(s *inventory.State) error {
+			if s == m.with.State {
+				return errServer
+			}
+			sentWithout++
+			return map[int]error{phase: errServer}[sentWithout%4]
+		}}
+		if p.runMove(m); !m.isBlocked() {
+			t.Errorf("phase %d: got %+v, want a block", phase, m.result)
 		}
-		sentWithout++
-		return map[int]error{0: serverError}[sentWithout%4]
-	})
-	if !errors.Is(c.failure, serverError) {
-		t.Errorf("got the failure %v, want %v", c.failure, serverError)
+	}
+}
+
+func TestBlockedMoveOutlastsAnOutageAndPassesAfterARepair(t *testing.T) {
+	m := newMove()
+	p := prober{took: time.Millisecond, respond: sides(m, errServer, nil)}
+	p.runMove(m)
+	runUntilPassed := func() {
+		p.runUntil(&Evidence{moves: map[moveKey]*move{{}: m}}, func() bool {
+			m.update(p.now())
+			return m.hasPassed()
+		})
+	}
+
+	p.respond = sides(m, errServer, errServer)
+	if runUntilPassed(); !m.isBlocked() {
+		t.Errorf("got %+v in the outage, want a block", m.result)
+	}
+	p.respond = sides(m, nil, errServer)
+	if runUntilPassed(); m.result.Verdict != judge.Verified {
+		t.Errorf("got %+v after the repair, want a verified move", m.result)
 	}
 }

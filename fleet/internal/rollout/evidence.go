@@ -17,7 +17,12 @@ type Evidence struct {
 	watches  map[string]*release.Watch  // by pool
 	canaries map[string]canaryEvidence  // by pool
 	backends map[string]backendEvidence // by pool
-	checks   map[checkKey]*check
+	// beforeBackends is what the clients of each pool with a staged backend got before it.
+	beforeBackends map[string]verdict.Counts
+
+	moves         map[moveKey]*move
+	backendChecks map[string]*backendCheck // by pool
+	checked       inventory.Revision       // of the state for which both were selected
 }
 
 // Observe adds the samples in a state.
@@ -27,6 +32,7 @@ func (e *Evidence) Observe(s *inventory.State, now time.Time) {
 	}
 	e.observeWatched(s, now)
 	e.observeCanaries(s, now)
+	e.observeBeforeBackends(s, now)
 	e.observeStagedBackends(s, now)
 }
 
@@ -111,6 +117,30 @@ func comparableSample(s *inventory.State, pool string, sample inventory.PoolSamp
 		sample.Generations[number] = generation
 	}
 	return sample
+}
+
+// observeBeforeBackends records the nodes' reports when a backend change is staged. Failures that a change may have caused must not pass
+// for an outage before it, or before the next attempt.
+func (e *Evidence) observeBeforeBackends(s *inventory.State, now time.Time) {
+	const reportLife = time.Minute
+
+	known := e.beforeBackends
+	e.beforeBackends = map[string]verdict.Counts{}
+	for pool, staged := range s.StagedBackends.All() {
+		if !staged.IsPending() && now.Sub(staged.Reverted) >= reportLife {
+			continue
+		}
+		if before, isKnown := known[pool]; isKnown {
+			e.beforeBackends[pool] = before
+			continue
+		}
+
+		unchanged := *s
+		if !staged.Applied.IsZero() { // this leader is new
+			unchanged.Nodes.Delete(staged.Node)
+		}
+		e.beforeBackends[pool] = verdict.ReportOf(&unchanged, pool).Counts()
+	}
 }
 
 // observeStagedBackends compares each node that tests a backend change with the other nodes.

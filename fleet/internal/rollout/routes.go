@@ -8,7 +8,9 @@ import (
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/fleet/internal/text"
 	"github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/model/judge"
 	"github.com/doproxy/doproxy/internal/model/lists"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -36,7 +38,11 @@ func advancePendingRoutes(p *draft.Proposal, evidence *Evidence) {
 		return
 	}
 	endMove(p.EditPool())
-	p.AddEvent(condition.RouteMoved, fmt.Sprintf("requests for %s move from %s to pool %s", text.FirstNames(requests), from, pool.Name))
+	message := fmt.Sprintf("requests for %s move from %s to pool %s", text.FirstNames(requests), from, pool.Name)
+	if m := evidence.decidingMove(pool.Name); m != nil && m.hasPassed() {
+		message += "; the move is " + describeResult(m.result)
+	}
+	p.AddEvent(condition.RouteMoved, message)
 }
 
 func endMove(pool *inventory.Pool) {
@@ -61,24 +67,60 @@ func holdOfRoutes(p *draft.Pool, evidence *Evidence, keepers []string) *routeHol
 		return nil
 	}
 
-	isPending, failure := evidence.checkResult(routeMove, p.Name())
+	m := evidence.decidingMove(p.Name())
 	isUp := func(pool string) bool { return serving.IsHealthy(s, pool) }
-	if failure != nil && slices.ContainsFunc(serving.Receivers(p.Record()), isUp) {
-		why := fmt.Sprintf("it passes its health check, but fails a request that worked on the old pool (%s)", failure)
-		fix := fmt.Sprintf("fix the application of pool %s, and the requests move automatically; "+
-			"if clients do not need that URL, repeat `doproxy apply` with --at-once", text.FirstNames(serving.Receivers(p.Record())))
-		return &routeHold{"blocked routes ", condition.RouteBlocked, why, fix}
+	if m != nil && m.isBlocked() && slices.ContainsFunc(serving.Receivers(p.Record()), isUp) {
+		return &routeHold{"blocked routes ", condition.RouteBlocked, "it passes its health check, but " + m.result.Message, fixOfBlock(m.taker)}
 	}
 	if why, fix := reasonToKeepRoutes(p, servers); why != "" {
 		return &routeHold{"routes ", condition.RoutePending, why, fix}
 	}
-	if isPending || failure != nil || p.Notes.WaitUntil(evidence.sharedMoveTime(p.Name())) {
-		return &routeHold{"routes ", condition.RoutePending, "probes are still in progress", ""}
+	if m != nil && !m.hasPassed() {
+		p.Notes.WakeAt(p.View.Now.Add(release.AnalysisInterval))
+		return &routeHold{"routes ", condition.RoutePending, describeHold(m.result), ""}
+	}
+	if p.Notes.WaitUntil(evidence.sharedMoveTime(p.Name())) {
+		why := fmt.Sprintf("waiting up to %s for the probes of other routes, which move together", moveInterval)
+		return &routeHold{"routes ", condition.RoutePending, why, ""}
 	}
 	if s.StagedBackends.Get(p.Name()).IsProbed(p.Record()) { // the probe has passed with settings that only one node has
 		return &routeHold{"routes ", condition.RoutePending, "its backend change is still being tested", ""}
 	}
 	return nil
+}
+
+func fixOfBlock(taker *inventory.Pool) string {
+	alternative := "if clients do not need that URL, set rollout.checks to a path that must work"
+	if len(taker.RolloutChecks()) > 0 {
+		alternative = "if the check is wrong, correct rollout.checks"
+	}
+	return fmt.Sprintf("fix the application of pool %s, and the requests move automatically; %s, or repeat `doproxy apply` with --at-once",
+		taker.Name, alternative)
+}
+
+// describeHold says what a move waits for, and until when.
+func describeHold(r judge.Result) string {
+	switch {
+	case r.Verdict != judge.Pending:
+		return "waiting until a probe succeeds, because " + r.Message
+	case r.Until.IsZero():
+		return "waiting for " + r.Message + ", at most until it times out"
+	}
+	return fmt.Sprintf("waiting until %s at the latest for %s", r.Until.UTC().Format("15:04:05Z"), r.Message)
+}
+
+// describeResult names the basis and the counts of a change that takes effect.
+func describeResult(r judge.Result) string {
+	if r.Verdict != judge.Verified {
+		return "unverified: " + r.Message
+	}
+	switch r.Basis {
+	case inventory.BasisChecks:
+		return "verified: " + r.Message
+	case inventory.BasisClients:
+		return "verified by clients: " + r.Message
+	}
+	return "verified only by probes: " + r.Message
 }
 
 // reasonToKeepRoutes returns why the servers of a pool's routes cannot take the pending ones yet; empty if they can. Every node must find

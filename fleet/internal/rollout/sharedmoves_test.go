@@ -11,14 +11,17 @@ import (
 
 // addMove adds the check of a pool's move, with the results of its probes so far.
 func addMove(e *Evidence, pool string, results ...probing.Result) {
-	c := &check{with: newTarget(), without: newTarget()}
+	m := newMove()
 	for _, r := range results {
-		c.recordWith(r)
+		m.began = checkStart
+		if !r.HasFailed() {
+			m.ended = r.Ended
+		}
 	}
-	if e.checks == nil {
-		e.checks = map[checkKey]*check{}
+	if e.moves == nil {
+		e.moves = map[moveKey]*move{}
 	}
-	e.checks[checkKey{kind: routeMove, pool: pool, probed: pool}] = c
+	e.moves[moveKey{pool: pool, probed: pool}] = m
 }
 
 func passedAfter(d time.Duration) probing.Result {

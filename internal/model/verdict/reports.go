@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"math"
 	"time"
 
 	"github.com/doproxy/doproxy/inventory"
@@ -41,6 +42,14 @@ func (r Report) Ratio() float64 {
 		return failed / max(failed, r.Requests)
 	}
 	return 0
+}
+
+// Counts returns the requests behind the rates. It is zero for a pool without failures.
+func (r Report) Counts() Counts {
+	if r.Ratio() == 0 {
+		return Counts{}
+	}
+	return Counts{Requests: int64(math.Round(float64(r.Failures) / r.Ratio())), Failures: r.Failures}
 }
 
 // IsBad reports whether the failures reach a threshold's ratio and number.

@@ -1,0 +1,109 @@
+package rollout
+
+import (
+	"maps"
+	"time"
+
+	"github.com/doproxy/doproxy/internal/model/judge"
+	"github.com/doproxy/doproxy/internal/model/probing"
+	"github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/internal/model/verdict"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+const (
+	// trialPatience is how long failures that are too few for a verdict prolong the trial of a backend change.
+	trialPatience = 90 * time.Second
+	// probePatience takes its place once a probe has failed, because each further one may wait for a timeout.
+	probePatience = verdict.MaxProbeTime
+)
+
+// backendTrial is what the judge needs about a staged backend that the first node has applied.
+type backendTrial struct {
+	evidence judge.Evidence
+	rules    judge.Rules
+}
+
+// trialOf returns the trial of a pool's staged backend. With one node, its clients are compared with the time before.
+func (e *Evidence) trialOf(s *inventory.State, p *inventory.Pool, staged *inventory.StagedBackend, now time.Time) backendTrial {
+	history := e.backends[p.Name].history
+	t := backendTrial{
+		evidence: judge.Evidence{
+			Began: history.Since, New: judge.Side{Clients: history.Subject}, Old: judge.Side{Clients: history.Baseline},
+			Before: judge.Before{Clients: e.beforeBackends[p.Name]},
+		},
+		rules: judge.Rules{
+			MaxErrorRate: p.MaxErrorRate(), Role: judge.Beside, Patience: trialPatience,
+			Names: judge.Names{New: "with the new backend", Old: "with the previous one"},
+		},
+	}
+	if s.Nodes.Len() == 1 {
+		t.rules.Role = judge.Instead
+	}
+
+	analysis := history.Judge(inventory.Canary{Deadline: inventory.Duration(time.Hour)}, now)
+	if analysis.Verdict == inventory.VerdictFailed {
+		t.evidence.AnalysisFailure = staged.Node + " has a higher error rate than the other nodes: " + release.DescribeAnalysis(analysis)
+	}
+	if c := e.backendChecks[p.Name]; c != nil {
+		t.addProbes(c, p, staged, now)
+	}
+	return t
+}
+
+func (t *backendTrial) addProbes(c *backendCheck, p *inventory.Pool, staged *inventory.StagedBackend, now time.Time) {
+	t.rules.HasChecks = len(p.RolloutChecks()) > 0
+	t.evidence.Probes = c.probes.Evidence(c.probes.Results(), func(string) bool { return false })
+	t.evidence.IsProbing = c.isProbing(now)
+	if c.firstFailure.IsZero() {
+		return
+	}
+
+	t.rules.Patience = probePatience
+	// Behind a reserved IP, no client will reach the first node.
+	isIdle := t.rules.Role == judge.Beside && len(t.evidence.New.Clients) == 0
+	// A wrong header causes redirects and 4xx responses. Samples count those as successes, which must not outweigh the probes.
+	mayHideFailures := changesHeaders(p, staged) && t.evidence.Probes.PassedBefore() && c.last.HasFailed()
+	if isIdle || mayHideFailures {
+		t.rules.Role = judge.Ahead
+		t.evidence.New = judge.Side{}
+	}
+}
+
+func changesHeaders(p *inventory.Pool, staged *inventory.StagedBackend) bool {
+	return !maps.Equal(staged.Former.RequestHeaders, p.Backend.RequestHeaders)
+}
+
+// judge returns the result of the trial. An outage of both sides holds the change only until the patience ends, since it may be the fix.
+func (t backendTrial) judge(now time.Time) judge.Result {
+	result := judge.Change(t.evidence, t.rules, now)
+	if result.Verdict != judge.Outage {
+		return result
+	}
+	if end := t.evidence.Began.Add(t.rules.Patience); now.Before(end) {
+		return judge.Result{Verdict: judge.Pending, Basis: result.Basis, Message: "the end of an outage: " + result.Message, Until: end}
+	}
+	result.Verdict = judge.Unverified
+	return result
+}
+
+// backendCheck is the check of a staged backend.
+type backendCheck struct {
+	check
+
+	revision    inventory.Revision // of the staged backend
+	needsProbes bool
+	// comparesClientErrors means that the change sends other headers to the same application.
+	comparesClientErrors bool
+}
+
+// need returns the next probes. Both sides have the same droplets, so each failure with the change leaves them to a probe without it.
+func (c *backendCheck) need() probing.Need {
+	need := c.check.need()
+	results := c.probes.Results()
+	isUncompared := c.last.HasFailed() && results[len(results)-1].Side == probing.New
+	if isUncompared || !c.needsProbes {
+		need.New = probing.Target{}
+	}
+	return need
+}
