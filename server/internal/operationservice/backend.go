@@ -7,18 +7,11 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/change"
-	"github.com/doproxy/doproxy/internal/model/verdict"
+	"github.com/doproxy/doproxy/internal/model/judge"
+	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
-)
-
-const (
-	// trafficPeriod is how often a node counts its requests.
-	trafficPeriod = 5 * time.Second
-	// requestWatchTime is how long it takes until a node's error rates cover only requests from after a change.
-	requestWatchTime = 3 * trafficPeriod
-	// maxRequestWatchTime bounds the wait for more requests, after too few have failed for a verdict.
-	maxRequestWatchTime = time.Minute
+	"github.com/doproxy/doproxy/server/internal/view"
 )
 
 // applyStep returns the wait of a step of the kind Apply.
@@ -45,7 +38,7 @@ func withoutFailedTrial(pool string, inner operation) operation {
 	}
 }
 
-// withRequestWatch prolongs an operation by at least requestWatchTime, and fails it if most of the pool's requests then fail.
+// withRequestWatch prolongs an operation by at least view.MinBackendWatch, and fails it if the pool's clients then fare worse than before.
 func (s *Service) withRequestWatch(pool string, inner operation) operation {
 	var start time.Time
 	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
@@ -55,20 +48,18 @@ func (s *Service) withRequestWatch(pool string, inner operation) operation {
 		}
 
 		watching := inProgress(api.PoolName(pool), "Changing the backend of "+pool)
-		watching.Message = "checking that requests still succeed"
 		start = cmp.Or(start, now)
-		if end := start.Add(requestWatchTime); now.Before(end) {
-			return watching, end, nil
-		}
-
-		switch result, ratio := s.Views.JudgeRequests(st, pool, start.Add(trafficPeriod), now); {
-		case result == verdict.Bad:
-			why := fmt.Sprintf("%.0f%% of the requests to pool %s fail with this backend, which stays in effect", 100*ratio, pool)
+		result := s.Views.JudgeBackend(st, st.Pools.Get(pool), start, now)
+		switch {
+		case result.Verdict == judge.Pending:
+			watching.Message = fmt.Sprintf("checking that requests still succeed: waiting until %s at the latest for %s",
+				result.Until.UTC().Format("15:04:05Z"), result.Message)
+			return watching, timing.Sooner(result.Until, now.Add(view.TrafficPeriod)), nil
+		case result.Verdict == judge.Bad, result.Failing == judge.Down:
+			why := fmt.Sprintf("the backend of pool %s stays in effect, although %s", pool, result.Message)
 			fix := "if you changed the backend, apply the previous one; otherwise see `doproxy logs --pool " + pool + "`"
 			return watching, next, api.OperationStopped(api.PoolName(pool), why, fix)
-		case result == verdict.Unknown && now.Sub(start) < maxRequestWatchTime:
-			return watching, now.Add(trafficPeriod), nil
-		case result == verdict.Good:
+		case now.Sub(start) < view.MaxBackendWatch: // otherwise a doubt remains
 			s.Views.AcceptBackend(pool, start)
 		}
 		return m, next, nil

@@ -1,7 +1,6 @@
 package view
 
 import (
-	"slices"
 	"time"
 
 	"github.com/doproxy/doproxy/api"
@@ -71,7 +70,7 @@ func (b *Builder) recordBackendChange(after *inventory.State, res *pb.PoolChange
 	pool := api.ID(res.GetPool().GetName())
 	hasTrial := after.Nodes.Len() > 1 && after.StagedBackends.Get(pool).IsPending()
 	hasRelease := res.GetCreated() || res.GetGeneration() > 0
-	failedBefore := b.isFailing(after, pool)
+	failedBefore := isFailing(after, pool)
 	previous, isUnproven := b.unproven.get(pool)
 	mayHaveCausedIt := isUnproven && previous.isWatched
 	isUnrelatedOutage := failedBefore && !mayHaveCausedIt
@@ -82,7 +81,11 @@ func (b *Builder) recordBackendChange(after *inventory.State, res *pb.PoolChange
 
 	hasRequests := b.HasRequests != nil && b.HasRequests(pool)
 	isWatched = hasRequests && after.Nodes.Len() <= 1
-	b.unproven.put(pool, unprovenBackend{since: time.Now(), isWatched: isWatched, isRepair: mayHaveCausedIt})
+	backend := unprovenBackend{since: time.Now(), isWatched: isWatched, before: b.recentClients(after, pool, time.Now()).Since(time.Time{})}
+	if mayHaveCausedIt { // a repair must do as well as the last backend that worked
+		backend.before = previous.before
+	}
+	b.unproven.put(pool, backend)
 	return isWatched
 }
 
@@ -98,47 +101,18 @@ func (b *Builder) repeatedBackendSteps(st *inventory.State, p *inventory.Pool, a
 		return nil
 	}
 
-	isFailing := b.isFailing(st, p.Name)
-	if backend, isUnproven := b.unproven.get(p.Name); isUnproven && (backend.isWatched || isFailing) {
+	fails := isFailing(st, p.Name)
+	if backend, isUnproven := b.unproven.get(p.Name); isUnproven && (backend.isWatched || fails) {
 		return []change.Step{{Kind: change.Apply, Pool: p.Name, WatchesRequests: true}}
 	}
-	if !isFailing {
+	if !fails {
 		return nil
 	}
 	text := "most of the recent requests to pool " + p.Name + " failed: see `doproxy logs --pool " + p.Name + "`"
 	return []change.Step{{Kind: change.Warning, Pool: p.Name, Subject: text}}
 }
 
-func (b *Builder) isFailing(st *inventory.State, pool string) bool {
-	result, _ := b.JudgeRequests(st, pool, time.Time{}, time.Now())
-	return result == verdict.Bad
-}
-
-// minBackendFailures is lower than that of verdict.Gross, because clients that wait for each failure send few requests.
-const minBackendFailures = 3
-
-// JudgeRequests returns Bad if most of a pool's requests fail, and the share of those that fail. It returns Unknown if too few have failed
-// since start to tell, and otherwise Good, even without requests.
-func (b *Builder) JudgeRequests(st *inventory.State, pool string, start, now time.Time) (verdict.Verdict, float64) {
-	report := verdict.ReportOf(st, pool)
-	backend, _ := b.unproven.get(pool)
-	mayBeOfPrevious := backend.isRepair && !start.IsZero()
-	if report.IsBad(verdict.Gross) && !mayBeOfPrevious {
-		return verdict.Bad, report.Ratio()
-	}
-	if b.Outcomes == nil {
-		return verdict.Good, report.Ratio()
-	}
-
-	// A report makes up for few requests with older ones, which may precede the change.
-	window := slices.DeleteFunc(b.Outcomes(pool), func(i verdict.Interval) bool { return i.Time.Before(start) })
-	threshold := verdict.Gross
-	threshold.MinFailures = minBackendFailures
-	switch local := threshold.Judge(window, now); {
-	case local.Verdict == verdict.Bad && st.Nodes.Len() == 1: // with more nodes, the fault may be this one's
-		return verdict.Bad, local.Counts.Ratio()
-	case local.Verdict != verdict.Good && window.Since(start).Ratio() >= threshold.Ratio:
-		return verdict.Unknown, report.Ratio()
-	}
-	return verdict.Good, report.Ratio()
+// isFailing reports whether the nodes' reports show an outage of a pool.
+func isFailing(st *inventory.State, pool string) bool {
+	return verdict.ReportOf(st, pool).IsBad(verdict.Gross)
 }
