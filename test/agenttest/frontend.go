@@ -45,7 +45,18 @@ func (f *Frontend) RoundTrip(r *http.Request) (*http.Response, error) {
 	if outcome.Response != nil {
 		return ownResponse(r, outcome.Response.Status), nil
 	}
-	return f.node.HAProxy.proxy(outcome.Pool.Name, r)
+	return f.node.HAProxy.proxy(outcome.Pool.Name, f.withBackendHost(outcome.Pool.Name, r))
+}
+
+// withBackendHost returns a request with the Host header that the node's backend of a pool sets, if it sets one.
+func (f *Frontend) withBackendHost(pool string, r *http.Request) *http.Request {
+	p := f.node.cluster.LastState().PoolsOf(f.node.Name).Get(pool)
+	if p == nil || p.Backend.RequestHeaders["Host"] == "" {
+		return r
+	}
+	changed := r.Clone(r.Context())
+	changed.Host = p.Backend.RequestHeaders["Host"]
+	return changed
 }
 
 // Pools returns the pools that get some of the requests for a host and path.

@@ -2,6 +2,7 @@ package scorecard
 
 import (
 	"math/rand/v2"
+	"net/http"
 	"strings"
 	"time"
 
@@ -42,6 +43,8 @@ func (a App) hasSharedResources() bool { return a.Threads > 0 || a.Limit > 0 }
 type Rule struct {
 	// Path matches itself and the paths below it, but "/" matches only the home page. Empty matches all but /health.
 	Path string
+	// Host limits the rule to requests that reach the droplet with this Host header.
+	Host string
 	// From and Until limit the rule to a period after the application's start. An Until of 0 is no limit.
 	From, Until time.Duration
 	// Share limits the rule to a random share of the requests, and Every to each nth one on a droplet.
@@ -57,11 +60,14 @@ type Rule struct {
 	Resets bool
 }
 
-func (r *Rule) covers(path string, age time.Duration) bool {
+func (r *Rule) covers(request *http.Request, age time.Duration) bool {
 	hasEnded := r.Until > 0 && age >= r.Until
-	if age < r.From || hasEnded {
+	isOtherHost := r.Host != "" && request.Host != r.Host
+	if age < r.From || hasEnded || isOtherHost {
 		return false
 	}
+
+	path := request.URL.Path
 	if r.Path == "" {
 		return path != "/health"
 	}

@@ -6,6 +6,12 @@ import (
 	"github.com/doproxy/doproxy/cloud/dosim"
 )
 
+const (
+	// setsHost is a backend that sends the application otherHost in place of the clients' host name.
+	setsHost  = "request_headers: {Host: " + otherHost + "}"
+	otherHost = "app.internal"
+)
+
 // badReleases are changes that must be stopped.
 func badReleases() []*Situation {
 	notFound := Rule{Path: "/", Status: 404}
@@ -55,6 +61,10 @@ func badReleases() []*Situation {
 			Name: "timeout below the API's response time", Kinds: backends, NewBackend: "timeout: 200ms", Mix: mostlyAPI,
 			Both: both(Rule{Path: "/api", Takes: time.Second / 2}),
 		},
+		{Name: "wrong Host header gets 400", Kinds: backends, NewBackend: setsHost, Both: both(Rule{Host: otherHost, Status: 400})},
+		{Name: "wrong Host header gets 404", Kinds: backends, NewBackend: setsHost, Both: both(Rule{Host: otherHost, Status: 404})},
+		{Name: "wrong Host header gets 421", Kinds: backends, NewBackend: setsHost, Both: both(Rule{Host: otherHost, Status: 421})},
+		{Name: "wrong Host header gets a redirect loop", Kinds: backends, NewBackend: setsHost, Both: both(Rule{Host: otherHost, Location: "/"})},
 	}
 	for _, s := range all {
 		s.IsBad = true

@@ -182,9 +182,9 @@ func (s *server) chooseResponse(r *http.Request, isFree bool) Rule {
 	}
 
 	shared, sharedAge := s.all.sharedRules()
-	rule, isShared := s.findRule(shared, path, sharedAge)
+	rule, isShared := s.findRule(shared, r, sharedAge)
 	if !isShared {
-		rule, _ = s.findRule(s.app.Rules, path, age)
+		rule, _ = s.findRule(s.app.Rules, r, age)
 	}
 	if rule.UpTo > 0 {
 		rule.Takes += time.Duration(s.random.Int64N(int64(rule.UpTo - rule.Takes)))
@@ -217,10 +217,10 @@ func (s *server) findFailure(r *http.Request, isFree bool) (failure Rule, fails 
 }
 
 // findRule returns the first rule that matches a request. s.mu is held.
-func (s *server) findRule(rules []Rule, path string, age time.Duration) (found Rule, ok bool) {
+func (s *server) findRule(rules []Rule, r *http.Request, age time.Duration) (found Rule, ok bool) {
 	for i := range rules {
 		rule := &rules[i]
-		if !rule.covers(path, age) {
+		if !rule.covers(r, age) {
 			continue
 		}
 		s.matches[rule]++
