@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
+	"github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/test/agenttest"
 )
 
@@ -62,7 +64,7 @@ func TestBlockedRouteMovesAfterARepair(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			run(t, shop("desired: 1"), func(s site) {
 				s.script("next", "v2", failsAll)
-				s.expect(4, s.moveToNext(), "stay with pool shop", "GET http://shop.test/orders: status 500")
+				s.expect(4, s.moveToNext(), "stay with pool shop", "GET http://shop.test/orders: status 500", "set rollout.checks")
 
 				repair(s)
 				s.expect(0, s.moveToNext())
@@ -153,5 +155,85 @@ func TestEndpointChangeOnOneNodeIsProbed(t *testing.T) {
 	run(t, shop("min: 1"), func(s site) {
 		s.script("shop", "v1", dosim.Behaviour{Slow: dosim.Duration(500 * time.Millisecond)})
 		s.expect(4, s.applyBackend("timeout: 200ms, health_status: '200'"), "rolled back")
+	})
+}
+
+// wantEvent fails the test unless the last event of a type has a text.
+func (s site) wantEvent(kind inventory.EventType, want string) {
+	s.t.Helper()
+	time.Sleep(time.Second)
+	got := ""
+	for _, e := range s.State().Events {
+		if e.Type == kind {
+			got = e.Message
+		}
+	}
+	if !strings.Contains(got, want) {
+		s.t.Errorf("got the event %q, want one with %q", got, want)
+	}
+}
+
+func TestBackendChangeWhoseProbesAllFailIsUnverified(t *testing.T) {
+	run(t, shop("min: 1"), func(s site) {
+		s.expect(0, s.applyBackend("timeout: 25s"))
+		s.wantEvent(condition.BackendConfirmed, "verified only by probes: 0 of 1 requests failed")
+
+		s.script("shop", "v1", failsAll)
+		s.expect(0, s.applyBackend("timeout: 20s"))
+		s.wantEvent(condition.BackendConfirmed, "it is unverified")
+	})
+}
+
+func TestDeclaredChecksJudgeARouteMove(t *testing.T) {
+	hangsAt := func(path string) dosim.Behaviour { return dosim.Behaviour{HangsAt: path} }
+	for name, tc := range map[string]struct {
+		shop, next dosim.Behaviour
+		pool       string
+	}{
+		"only the guessed page fails": {works, hangsAt("/orders"), "next"},
+		"the check fails":             {works, hangsAt("/ready"), "shop"},
+		"the old pool fails it too":   {hangsAt("/ready"), hangsAt("/ready"), "shop"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, shop("min: 1"), func(s site) {
+				s.script("shop", "v1", tc.shop)
+				s.script("next", "v2", tc.next)
+				s.Try("apply", "--no-wait", "-f", s.file("pools:\n- {name: next, min: 1, rollout: {checks: [{path: /ready}]}, "+
+					"backend: {hosts: [shop.test], paths: [/orders], health_path: /health}, "+
+					"template: {tags: [is-next], container: {image: 'shop:v2', port: 8080}}}\n"))
+				time.Sleep(5 * time.Minute)
+				s.wantOrdersAt(tc.pool)
+			})
+		})
+	}
+}
+
+func TestCheckThatFailedBeforeBlocksOnlyTheBackendChangeThatSetsIt(t *testing.T) {
+	apply := func(s site, timeout string) string {
+		pool := strings.Replace(shop("min: 1, rollout: {checks: [{path: /ready}]}"), "backend: {", "backend: {timeout: "+timeout+", ", 1)
+		return "apply -f " + s.file("pools:\n"+pool)
+	}
+	for _, nodes := range []int{1, 2} {
+		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
+			runWith(t, agenttest.Options{Nodes: nodes}, shop("min: 1"), func(s site) {
+				s.script("shop", "v1", failsAll)
+				s.expect(4, apply(s, "20s"), "rolled back", "/ready")
+
+				s.expect(0, apply(s, "21s")) // the check has stayed
+				s.wantEvent(condition.BackendConfirmed, "already failed before the change")
+			})
+		})
+	}
+}
+
+func TestBackendChangeOfAPoolThatIsDownIsNotUndone(t *testing.T) {
+	run(t, shop("min: 1"), func(s site) {
+		defer s.StartClients("shop").Stop()
+		s.script("shop", "v1", failsAll)
+		time.Sleep(20 * time.Second)
+
+		pool := strings.Replace(shop("min: 1, rollout: {checks: [{path: /ready}]}"), "backend: {", "backend: {timeout: 20s, ", 1)
+		s.expect(0, "apply -f "+s.file("pools:\n"+pool))
+		s.wantEvent(condition.BackendConfirmed, "it is unverified")
 	})
 }

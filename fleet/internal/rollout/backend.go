@@ -17,16 +17,10 @@ import (
 )
 
 const (
-	// stagedTime is the minimum time for which one node tests a backend change.
-	stagedTime = 30 * time.Second
 	// rejectionTime is the delay after which an error on the first node is attributed to the change.
 	rejectionTime = 10 * time.Second
-	// stagedDeadline is how long the first node may take to load the change.
-	stagedDeadline = 2 * time.Minute
 	// revertedTime is how long a rollback is reported, unless the pool changes again.
 	revertedTime = 24 * time.Hour
-	// checkMargin is what a failed health check may take beyond its interval.
-	checkMargin = 5 * time.Second
 )
 
 // advanceStagedBackend stages a backend change on one node, and then confirms it or rolls it back.
@@ -121,7 +115,7 @@ func compareFirstNodes(view *observe.View, a, b string) int {
 func stagedFault(p *draft.Pool, evidence *Evidence, staged *inventory.StagedBackend) string {
 	first := p.View.State.Nodes.Get(staged.Node)
 	if staged.Applied.IsZero() {
-		rejected, deadline := p.View.Deadline(staged.Since, rejectionTime), p.View.Deadline(staged.Since, stagedDeadline)
+		rejected, deadline := p.View.Deadline(staged.Since, rejectionTime), p.View.Deadline(staged.Since, release.BackendLoadTime)
 		p.Notes.WakeAt(rejected)
 		p.Notes.WakeAt(deadline)
 		switch {
@@ -131,7 +125,7 @@ func stagedFault(p *draft.Pool, evidence *Evidence, staged *inventory.StagedBack
 		case first.ErrorFor(p.Name()) != "" && (first.AppliedServers() >= staged.Mod || !p.View.Now.Before(rejected)): // it got it all
 			return fmt.Sprintf("HAProxy on %s rejected it: %s", first.Name, first.Error)
 		case !p.View.Now.Before(deadline):
-			return fmt.Sprintf("HAProxy on %s did not load it within %s", first.Name, stagedDeadline)
+			return fmt.Sprintf("HAProxy on %s did not load it within %s", first.Name, release.BackendLoadTime)
 		}
 		return ""
 	}
@@ -139,7 +133,7 @@ func stagedFault(p *draft.Pool, evidence *Evidence, staged *inventory.StagedBack
 		return fmt.Sprintf("HAProxy on %s has failed: %s", first.Name, first.Error)
 	}
 	if known := evidence.backends[p.Name()]; !known.downSince.IsZero() {
-		deadline := known.downSince.Add(checkTime(staged.Former)) // until then the others may find them down too
+		deadline := known.downSince.Add(release.TimeToMarkDown(staged.Former)) // until then the others may find them down too
 		p.Notes.WakeAt(deadline)
 		if down := countDownOnFirst(p.View.State, staged); down > 0 && !p.View.Now.Before(deadline) {
 			return fmt.Sprintf("%d %s down on %s and up on the other nodes", down, text.Plural(down, "droplet is", "droplets are"), first.Name)
@@ -148,18 +142,12 @@ func stagedFault(p *draft.Pool, evidence *Evidence, staged *inventory.StagedBack
 	return ""
 }
 
-// checkTime returns the longest that HAProxy takes to mark a server down.
-func checkTime(b inventory.Backend) time.Duration {
-	b = b.WithDefaults()
-	return time.Duration(b.Fall)*time.Duration(b.CheckInterval) + checkMargin
-}
-
 // judgeBackend rolls a change back if it is bad, and applies it once nothing is pending. The first node runs it long enough for a comparison
 // with the others. Without a serving droplet or another node, there is nothing to compare.
 func judgeBackend(p *draft.Proposal, evidence *Evidence, staged *inventory.StagedBackend) {
 	t := evidence.trialOf(p.View.State, p.Stored(), staged, p.View.Now)
 	if hasServing(p.View, p.Name()) && p.View.State.Nodes.Len() > 1 {
-		t.rules.MinTime = p.View.Deadline(staged.Applied, max(stagedTime, checkTime(p.Stored().Backend))).Sub(t.evidence.Began)
+		t.rules.MinTime = p.View.Deadline(staged.Applied, release.BackendTrialTime(p.Stored().Backend)).Sub(t.evidence.Began)
 	}
 
 	areAllUp := evidence.backends[p.Name()].downSince.IsZero() // otherwise the health checks give the better reason
@@ -169,15 +157,16 @@ func judgeBackend(p *draft.Proposal, evidence *Evidence, staged *inventory.Stage
 	case result.Verdict == judge.Bad:
 		rollBackBackend(p, staged, result.Message)
 	default:
-		endStaged(p, staged, fmt.Sprintf("after its test on %s, it is %s", staged.Node, describeResult(result)))
+		why := fmt.Sprintf("after its test on %s, it is %s", staged.Node, describeResult(result))
+		endStaged(p, staged, why).Parameters = parametersOf(result)
 	}
 }
 
 // endStaged applies the change to all nodes. It also writes the pool, whose new revision shows which nodes have the change.
-func endStaged(p *draft.Proposal, staged *inventory.StagedBackend, why string) {
+func endStaged(p *draft.Proposal, staged *inventory.StagedBackend, why string) *inventory.Event {
 	p.EditPool()
 	p.SetStagedBackend(draft.Write{StagedBackend: staged, Delete: true})
-	p.AddEvent(condition.BackendConfirmed, fmt.Sprintf("applying the backend change of pool %s to all nodes: %s", p.Name(), why))
+	return p.AddEvent(condition.BackendConfirmed, fmt.Sprintf("applying the backend change of pool %s to all nodes: %s", p.Name(), why))
 }
 
 // rollBackBackend restores the previous backend.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/doproxy/doproxy/internal/model/judge"
 	"github.com/doproxy/doproxy/internal/model/probing"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -62,7 +63,7 @@ func (m *move) judge(now time.Time) judge.Result {
 	return judge.Change(evidence, judge.Rules{
 		MaxErrorRate: m.taker.MaxErrorRate(), HasChecks: m.hasChecks(), Role: judge.Ahead,
 		Names:     judge.Names{New: "on pool " + m.taker.Name, Old: "on the old pool"},
-		ReadyTime: m.readyBy.Sub(evidence.Began), Patience: probePatience,
+		ReadyTime: m.readyBy.Sub(evidence.Began), Patience: release.ProbePatience,
 	}, now)
 }
 

@@ -38,11 +38,12 @@ func advancePendingRoutes(p *draft.Proposal, evidence *Evidence) {
 		return
 	}
 	endMove(p.EditPool())
-	message := fmt.Sprintf("requests for %s move from %s to pool %s", text.FirstNames(requests), from, pool.Name)
+	moved := p.AddEvent(condition.RouteMoved, fmt.Sprintf("requests for %s move from %s to pool %s",
+		text.FirstNames(requests), from, pool.Name))
 	if m := evidence.decidingMove(pool.Name); m != nil && m.hasPassed() {
-		message += "; the move is " + describeResult(m.result)
+		moved.Message += "; the move is " + describeResult(m.result)
+		moved.Parameters = parametersOf(m.result)
 	}
-	p.AddEvent(condition.RouteMoved, message)
 }
 
 func endMove(pool *inventory.Pool) {
@@ -107,20 +108,6 @@ func describeHold(r judge.Result) string {
 		return "waiting for " + r.Message + ", at most until it times out"
 	}
 	return fmt.Sprintf("waiting until %s at the latest for %s", r.Until.UTC().Format("15:04:05Z"), r.Message)
-}
-
-// describeResult names the basis and the counts of a change that takes effect.
-func describeResult(r judge.Result) string {
-	if r.Verdict != judge.Verified {
-		return "unverified: " + r.Message
-	}
-	switch r.Basis {
-	case inventory.BasisChecks:
-		return "verified: " + r.Message
-	case inventory.BasisClients:
-		return "verified by clients: " + r.Message
-	}
-	return "verified only by probes: " + r.Message
 }
 
 // reasonToKeepRoutes returns why the servers of a pool's routes cannot take the pending ones yet; empty if they can. Every node must find

@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/judge"
@@ -9,13 +10,6 @@ import (
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
-)
-
-const (
-	// trialPatience is how long failures that are too few for a verdict prolong the trial of a backend change.
-	trialPatience = 90 * time.Second
-	// probePatience takes its place once a probe has failed, because each further one may wait for a timeout.
-	probePatience = verdict.MaxProbeTime
 )
 
 // backendTrial is what the judge needs about a staged backend that the first node has applied.
@@ -29,11 +23,11 @@ func (e *Evidence) trialOf(s *inventory.State, p *inventory.Pool, staged *invent
 	history := e.backends[p.Name].history
 	t := backendTrial{
 		evidence: judge.Evidence{
-			Began: history.Since, New: judge.Side{Clients: history.Subject}, Old: judge.Side{Clients: history.Baseline},
-			Before: judge.Before{Clients: e.beforeBackends[p.Name]},
+			Began: history.Since, New: judge.Side{Clients: history.Subject, FailingPaths: verdict.ReportedPaths(s, p.Name)},
+			Old: judge.Side{Clients: history.Baseline}, Before: judge.Before{Clients: e.beforeBackends[p.Name]},
 		},
 		rules: judge.Rules{
-			MaxErrorRate: p.MaxErrorRate(), Role: judge.Beside, Patience: trialPatience,
+			MaxErrorRate: p.MaxErrorRate(), Role: judge.Beside, Patience: release.BackendPatience,
 			Names: judge.Names{New: "with the new backend", Old: "with the previous one"},
 		},
 	}
@@ -53,13 +47,13 @@ func (e *Evidence) trialOf(s *inventory.State, p *inventory.Pool, staged *invent
 
 func (t *backendTrial) addProbes(c *backendCheck, p *inventory.Pool, staged *inventory.StagedBackend, now time.Time) {
 	t.rules.HasChecks = len(p.RolloutChecks()) > 0
-	t.evidence.Probes = c.probes.Evidence(c.probes.Results(), func(string) bool { return false })
+	t.evidence.Probes = c.probes.Evidence(c.probes.Results(), func(path string) bool { return slices.Contains(staged.NewChecks, path) })
 	t.evidence.IsProbing = c.isProbing(now)
 	if c.firstFailure.IsZero() {
 		return
 	}
 
-	t.rules.Patience = probePatience
+	t.rules.Patience = release.ProbePatience
 	// Behind a reserved IP, no client will reach the first node.
 	isIdle := t.rules.Role == judge.Beside && len(t.evidence.New.Clients) == 0
 	// A wrong header causes redirects and 4xx responses. Samples count those as successes, which must not outweigh the probes.

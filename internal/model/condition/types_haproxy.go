@@ -28,6 +28,15 @@ const (
 	HAProxySilent inventory.EventType = "haproxy.silent"
 )
 
+// The parameters of an event that reports a judged change: its verdict, the kind of evidence, and the counts.
+const (
+	ParameterVerdict  = "verdict"
+	ParameterBasis    = "basis"
+	ParameterEvidence = "evidence"
+)
+
+var resultParameters = []string{ParameterBasis, ParameterEvidence, ParameterVerdict}
+
 var haproxyTypes = []Entry{
 	{
 		Type: inventory.EventHAProxyDown, Kind: Condition, Severity: Critical,
@@ -86,7 +95,7 @@ var haproxyTypes = []Entry{
 	{
 		Type: RouteBlocked, Kind: Condition, Severity: Warning,
 		Meaning: "Hosts or paths stay with their previous pool, because the new one fails their requests.",
-		Fix:     "Fix the new pool's application.",
+		Fix:     "Fix the new pool's application, or set `rollout.checks` to a path that must work.",
 		Guide:   Guide{Links: []Link{ToRouting}},
 	},
 	{
@@ -117,9 +126,9 @@ var haproxyTypes = []Entry{
 		Meaning: "Reloads have left too many old HAProxy workers, and the connections of the least used are closed.",
 	},
 	{Type: ReloadRequested, Kind: Event, Meaning: "A reload of every HAProxy is requested."},
-	{Type: BackendConfirmed, Kind: Event, Meaning: "A backend change is applied to all nodes."},
+	{Type: BackendConfirmed, Kind: Event, Meaning: "A backend change is applied to all nodes.", Parameters: resultParameters},
 	{Type: BackendStaged, Kind: Event, Meaning: "A backend change is staged on one node."},
-	{Type: RouteMoved, Kind: Event, Meaning: "Pending hosts and paths move to their new pool."},
+	{Type: RouteMoved, Kind: Event, Meaning: "Pending hosts and paths move to their new pool.", Parameters: resultParameters},
 	{Type: TrafficShifted, Kind: Event, Meaning: "The weights of a traffic split changed, or its last step passed."},
 
 	{Type: HAProxyBehind, Kind: Difference, Meaning: "HAProxy is out of sync with the inventory."},

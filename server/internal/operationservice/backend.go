@@ -8,6 +8,7 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/model/judge"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -52,8 +53,8 @@ func (s *Service) withRequestWatch(pool string, inner operation) operation {
 		result := s.Views.JudgeBackend(st, st.Pools.Get(pool), start, now)
 		switch {
 		case result.Verdict == judge.Pending:
-			watching.Message = fmt.Sprintf("checking that requests still succeed: waiting until %s at the latest for %s",
-				result.Until.UTC().Format("15:04:05Z"), result.Message)
+			watching.Message = "checking that requests still succeed"
+			watching.Wait = awaitEvidence(result.Message, result.Until)
 			return watching, timing.Sooner(result.Until, now.Add(view.TrafficPeriod)), nil
 		case result.Verdict == judge.Bad, result.Failing == judge.Down:
 			why := fmt.Sprintf("the backend of pool %s stays in effect, although %s", pool, result.Message)
@@ -61,6 +62,11 @@ func (s *Service) withRequestWatch(pool string, inner operation) operation {
 			return watching, next, api.OperationStopped(api.PoolName(pool), why, fix)
 		case now.Sub(start) < view.MaxBackendWatch: // otherwise a doubt remains
 			s.Views.AcceptBackend(pool, start)
+		}
+
+		if result.Basis != "" || len(m.GetEvidence()) == 0 { // without clients, the probes say more
+			record := release.RecordOf(result)
+			m.Evidence = []*pb.Evidence{{Pool: pool, Verdict: string(record.Verdict), Basis: string(record.Basis), Message: record.Message}}
 		}
 		return m, next, nil
 	}

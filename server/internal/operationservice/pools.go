@@ -52,6 +52,7 @@ func (s *Service) poolOperation(pool, kind string) operation {
 			case staged != nil && progress.Done:
 				m.Title, m.Message = "Changing the backend of "+pool, stagedText(st, staged)
 				m.State, m.Stages = pb.Operation_STATE_RUNNING, nil
+				m.Wait, next = stagedWait(st, staged, now)
 				return m, next, nil
 			}
 			behind := view.LaggingNodes(st, p)
@@ -82,7 +83,7 @@ func (s *Service) poolOperation(pool, kind string) operation {
 		return m, explainDrain(m, st, p, now, next), err
 	}
 	if kind == api.OperationApply {
-		return withFirewall(pool, withRouteMove(pool, withKilledWorkers(op, pool)))
+		return withTrialEvidence(pool, withFirewall(pool, withRouteMove(pool, withKilledWorkers(op, pool))))
 	}
 	return withKilledWorkers(op, pool)
 }

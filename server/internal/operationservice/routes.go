@@ -38,6 +38,8 @@ func withRouteMove(pool string, inner operation) operation {
 func awaitRoutes(st *inventory.State, p *inventory.Pool, start, now time.Time) (*pb.Operation, time.Time, error) {
 	moving := inProgress(api.PoolName(p.Name), "Moving routes to "+p.Name)
 	moving.Message = "checking that the pool serves their requests"
+	deadline := start.Add(time.Duration(p.Rollout.WithDefaults().HealthyDeadline))
+	moving.Wait = awaitEvidence("pool "+p.Name+" to pass its health checks and probes", deadline)
 	if end := start.Add(blockedRouteGrace); now.Before(end) {
 		return moving, end, nil
 	}
@@ -48,8 +50,8 @@ func awaitRoutes(st *inventory.State, p *inventory.Pool, start, now time.Time) (
 	if c := condition.FindReported(st, p.Name, catalog.RoutePending); c != nil {
 		moving.Message = c.Message
 	}
-	if end := start.Add(time.Duration(p.Rollout.WithDefaults().HealthyDeadline)); now.Before(end) {
-		return moving, end, nil
+	if now.Before(deadline) {
+		return moving, deadline, nil
 	}
 	return moving, time.Time{}, api.OperationStalled("the routes have not moved: "+moving.Message, "see `doproxy status`")
 }

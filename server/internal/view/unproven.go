@@ -83,7 +83,8 @@ func (b *Builder) JudgeBackend(st *inventory.State, p *inventory.Pool, start, no
 		clients = nil
 	}
 
-	evidence := judge.Evidence{Began: start, New: judge.Side{Clients: clients}, Before: judge.Before{Clients: backend.before}}
+	latest := judge.Side{Clients: clients, FailingPaths: verdict.ReportedPaths(st, p.Name)}
+	evidence := judge.Evidence{Began: start, New: latest, Before: judge.Before{Clients: backend.before}}
 	return judge.Change(evidence, judge.Rules{
 		MaxErrorRate: p.MaxErrorRate(), Role: judge.Instead, Names: judge.Names{New: "with this backend"},
 		MinTime: MinBackendWatch, Patience: MaxBackendWatch,
