@@ -1,6 +1,8 @@
 package releases_test
 
 import (
+	"cmp"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -171,4 +173,31 @@ func TestBackendChangeIsNotJudgedByFailuresOfThePreviousOne(t *testing.T) {
 		s.script("shop", "v1", works)
 		s.wantResult(s.sendBackend(&pb.Backend{MaxConnections: 200}), complete)
 	})
+}
+
+func TestBackendChangeNamesItsWaitAndItsEvidence(t *testing.T) {
+	for _, nodes := range []int{1, 2} {
+		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
+			runWith(t, agenttest.Options{Nodes: nodes}, shop("min: 1"), func(s site) {
+				defer s.StartClients("shop").Stop()
+				time.Sleep(15 * time.Second)
+				request := &pb.WatchOperationRequest{Name: s.sendBackend(&pb.Backend{MaxConnections: 100})}
+				stream, err := pb.NewOperationServiceClient(s.Leader().Connect()).WatchOperation(s.Context(), request)
+				s.check(err)
+
+				var wait *pb.Wait
+				var last *pb.Operation
+				for m, err := stream.Recv(); err == nil; m, err = stream.Recv() {
+					wait = cmp.Or(m.GetWait(), wait)
+					last = m
+				}
+				if wait.GetMessage() == "" || wait.GetEndTime() == nil {
+					t.Errorf("got the wait %v, want one with a message and an end", wait)
+				}
+				if got := last.GetEvidence(); len(got) != 1 || got[0].GetBasis() != "clients" {
+					t.Errorf("got the evidence %v, want that of clients", got)
+				}
+			})
+		})
+	}
 }
