@@ -12,7 +12,10 @@ func operations() []*Situation {
 	return []*Situation{
 		{Name: "raise the timeout", Kinds: backends, NewBackend: "timeout: 2m"},
 		{Name: "set the Host header", Kinds: backends, NewBackend: setsHost},
-		{Name: "set the Host header, home page is 404", Kinds: backends, NewBackend: setsHost, Both: both(Rule{Path: "/", Status: 404}), Mix: api},
+		{
+			Name: "set the Host header, home page is 404", Kinds: backends, NewBackend: setsHost, Mix: api,
+			Both: both(Rule{Path: "/", Status: 404}),
+		},
 		{Name: "add a host", Kinds: backends, script: addHost},
 		{
 			Name: "add basic auth", Kinds: backends,

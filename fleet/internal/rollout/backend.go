@@ -142,8 +142,8 @@ func stagedFault(p *draft.Pool, evidence *Evidence, staged *inventory.StagedBack
 	return ""
 }
 
-// judgeBackend rolls a change back if it is bad, and applies it once nothing is pending. The first node runs it long enough for a comparison
-// with the others. Without a serving droplet or another node, there is nothing to compare.
+// judgeBackend rolls a change back if it is bad, and applies it once nothing is pending. The first node runs it long enough for a
+// comparison with the others. Without a serving droplet or another node, there is nothing to compare.
 func judgeBackend(p *draft.Proposal, evidence *Evidence, staged *inventory.StagedBackend) {
 	t := evidence.trialOf(p.View.State, p.Stored(), staged, p.View.Now)
 	if hasServing(p.View, p.Name()) && p.View.State.Nodes.Len() > 1 {
