@@ -1,4 +1,5 @@
-// Package sitecheck requests pools' URLs as a client does, to find sites that fail although they pass their health checks.
+// Package sitecheck requests pools' URLs as a client does, to find sites that fail although they pass their health checks. It only
+// warns: the leader judges releases.
 package sitecheck
 
 import (
@@ -44,7 +45,7 @@ func (c Checker) Warnings(ctx context.Context, pools []*pb.Pool) []string {
 			continue
 		}
 		requests.Go(func() {
-			if problem := c.findProblem(ctx, site); problem != "" {
+			if problem := c.findProblem(ctx, site, p.GetBackend()); problem != "" {
 				warnings[i] = fmt.Sprintf("pool %s: %s %s", view.ID(p.GetName()), site, problem)
 			}
 		})
@@ -54,7 +55,7 @@ func (c Checker) Warnings(ctx context.Context, pools []*pb.Pool) []string {
 }
 
 // findProblem returns what is wrong with a site's response and how to fix it, or "" if nothing is known to be.
-func (c Checker) findProblem(ctx context.Context, site *url.URL) string {
+func (c Checker) findProblem(ctx context.Context, site *url.URL, backend *pb.Backend) string {
 	errHangs := errors.New("no response")
 	ctx, cancel := context.WithTimeoutCause(ctx, responseTime, errHangs)
 	defer cancel()
@@ -75,9 +76,8 @@ func (c Checker) findProblem(ctx context.Context, site *url.URL) string {
 	}
 	defer response.Body.Close()
 
-	if response.StatusCode >= http.StatusInternalServerError {
-		return fmt.Sprintf("responds with status %d, although its health check passes: fix the error in the application's log",
-			response.StatusCode)
+	if cause := likelyCause(response.StatusCode, site.Hostname(), backend); cause != "" {
+		return fmt.Sprintf("responds with status %d, although its health check passes: %s", response.StatusCode, cause)
 	}
 	target, err := response.Location()
 	if err != nil {
@@ -93,6 +93,24 @@ func (c Checker) findProblem(ctx context.Context, site *url.URL) string {
 		return ""
 	}
 	return "redirects to HTTPS, which the load balancers do not serve: add a domain to ingress.https, or turn off the application's redirect"
+}
+
+// likelyCause returns why a site may respond to a host name with a status, or "" if that is the status of a site that works.
+func likelyCause(status int, host string, backend *pb.Backend) string {
+	hostFix := "the application may reject the host name " + host + ": allow it there, as in Django's ALLOWED_HOSTS"
+	if len(backend.GetHosts()) == 0 {
+		hostFix += ", or list the site's names in backend.hosts"
+	}
+
+	switch {
+	case status >= http.StatusInternalServerError:
+		return "fix the error in the application's log"
+	case status == http.StatusForbidden && len(backend.GetAccess()) > 0:
+		return "backend.access may deny this machine: if the site is public, change or remove that rule"
+	case status == http.StatusBadRequest, status == http.StatusForbidden, status == http.StatusMisdirectedRequest:
+		return hostFix
+	}
+	return ""
 }
 
 // connect gives up before responseTime, so that a firewall does not look like a hung application.
