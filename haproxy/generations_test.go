@@ -76,8 +76,8 @@ func TestGenerationsSurviveReloads(t *testing.T) {
 	if a, b := sample.Generations[1].ResponseTimes.Quantile(0.5), sample.Generations[2].ResponseTimes.Quantile(0.1); b < 35*time.Millisecond || a > b {
 		t.Errorf("half of the stable droplets' answers took up to %s, a tenth of the canary's up to %s, which adds 40ms to each", a, b)
 	}
-	if got := sample.Generations[2].FailingPaths; len(got) != 1 || got["/"] == 0 {
-		t.Errorf("the canary's failing paths are %v, want only /", got)
+	if got := sample.Generations[2].FailingPaths; len(got) != 1 || got["/load"] == 0 {
+		t.Errorf("the canary's failing paths are %v, want only /load", got)
 	}
 	if got := sample.Generations[1].FailingPaths; len(got) > 0 {
 		t.Errorf("the stable droplets' failing paths are %v, want none", got)
