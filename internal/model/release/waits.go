@@ -103,7 +103,7 @@ func (m *machine) canaryWait() *inventory.Wait {
 	}
 
 	wait := &inventory.Wait{Reason: inventory.WaitCanary, Message: "enough data to compare the canary with the old droplets"}
-	wait.Until = m.Canary.Since.Add(time.Duration(policy.Deadline))
+	wait.Until = m.Canary.Deadline(*policy)
 	requests := m.Canary.Canary.Requests - m.Canary.Canary.Unfinished
 	switch {
 	case m.Pool.Worker, m.hasOpenCrash():
