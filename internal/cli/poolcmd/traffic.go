@@ -135,7 +135,8 @@ func followShift(s *session.Session, begun *doproxyv1.Split) (split *doproxyv1.S
 	return split, last, nil
 }
 
-// displaySplit shows a split as progress, with the wait of its operation. It reads it shortly after each call of refresh, until stop returns.
+// displaySplit shows a split and its operation's wait as progress. It reads the split shortly after each call of refresh, until stop
+// returns.
 func displaySplit(s *session.Session, req *doproxyv1.GetSplitRequest) (refresh func(*doproxyv1.Operation), stop func()) {
 	ctx, cancel := context.WithCancel(s.Ctx)
 	changed := make(chan struct{}, 1)

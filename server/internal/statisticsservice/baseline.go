@@ -21,7 +21,8 @@ const (
 func (s *Service) ShiftBaseline(ctx context.Context, pools []string) (sum inventory.ShiftBaseline) {
 	now := time.Now()
 	steps := map[int64]inventory.ShiftBaseline{}
-	nodes, _ := splitResults(s.state(), s.history(ctx, traffic.HistoryRequest{Pools: pools, Since: now.Add(-traffic.Recent), Step: baselineStep}))
+	query := traffic.HistoryRequest{Pools: pools, Since: now.Add(-traffic.Recent), Step: baselineStep}
+	nodes, _ := splitResults(s.state(), s.history(ctx, query))
 	for _, n := range nodes {
 		for _, p := range n.Value {
 			step := steps[p.Start.Unix()]
