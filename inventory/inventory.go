@@ -119,6 +119,8 @@ type Pool struct {
 	// Shift is nil while the weights of Backend.Split are in effect. A server begins it, and the leader advances it.
 	Shift *Shift `json:"shift,omitempty"`
 
+	// FirstRelease is nil unless the pool's first release is or was judged. A server asks for that, and the leader stores the result.
+	FirstRelease *FirstRelease `json:"first_release,omitempty"`
 	// Releases are the recent runs of release commands, the last changed one last. They are part of the pool so that a rebuild keeps them.
 	Releases []Release `json:"releases,omitempty"`
 	// Awaits holds the template back until another pool has released the same image. The leader clears it.

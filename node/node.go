@@ -78,7 +78,7 @@ func regionOf(base haproxy.Config, state *inventory.State, node string) string {
 func comparedPools(state *inventory.State) []string {
 	pools := canaries(state)
 	for name, p := range state.Pools.All() {
-		if release.IsWatched(state, p) {
+		if release.IsWatched(state, p) || release.IsFirstWatched(state, p) {
 			pools = append(pools, name)
 		}
 	}

@@ -86,6 +86,8 @@ type Step struct {
 	IsOutsideTrial bool `json:"outside_trial,omitempty"`
 	// WatchesRequests marks an Apply that fails if most of the pool's requests fail shortly after it.
 	WatchesRequests bool `json:"watches_requests,omitempty"`
+	// AwaitsFirstRelease marks an Apply that also waits for the verdict on the pool's first release.
+	AwaitsFirstRelease bool `json:"awaits_first_release,omitempty"`
 	// Again is planned once more if the pool has a rollout after this step.
 	Again *Request `json:"again,omitempty"`
 

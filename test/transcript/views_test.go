@@ -61,6 +61,7 @@ Cost: $0.00 → $0.0179 an hour (+$0.0179, about +$12 a month).
 
 		s.want("doproxy apply -f "+file, 0, `shop: created
 Success: shop has 2 droplets, all serving.
+Verified by probes: 0 of 4 requests failed (probes).
   Image  ghcr.io/acme/shop:v1
   Size   2 × s-1vcpu-1gb in nyc3
   Cost   $0.0179 an hour, about $12 a month

@@ -51,14 +51,21 @@ func (g *guardOptions) verify(s *session.Session, done applyResult) error {
 			}
 			if why := whyUnverified(output.Sanitized(r)); why != "" {
 				message := fmt.Sprintf("generation %d of pool %s is unverified: %s", r.GetGeneration(), output.PoolID(pool), why)
-				return s.Fail(api.OperationStopped(pool, message, "nothing was rolled back: check the application, or roll back"))
+				return s.Fail(api.OperationStopped(pool, message, unverifiedFix(r)))
 			}
 		}
 	}
 	return nil
 }
 
-// whyUnverified returns "" for a release that is verified, or that has no guard, such as a worker's or a pool's first.
+func unverifiedFix(r *doproxyv1.Rollout) string {
+	if r.GetGeneration() <= 1 {
+		return "the pool keeps its droplets: check the application, and deploy a fix"
+	}
+	return "nothing was rolled back: check the application, or roll back"
+}
+
+// whyUnverified returns "" for a release that is verified, or that has no guard, such as a worker's or a first one that cannot be probed.
 func whyUnverified(r *doproxyv1.Rollout) string {
 	switch guard := r.GetGuard(); {
 	case view.IsUntried(r):

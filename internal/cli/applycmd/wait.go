@@ -164,6 +164,9 @@ func (p *stepPrinter) showNext() error {
 	case change.Release, change.PartialRelease:
 		p.printRelease(step, last)
 	case change.Apply:
+		if p.res.GetCreated() && p.res.GetPool().GetMembers() == nil && len(last.GetEvidence()) > 0 {
+			return p.printFirstRelease(step.GetPool(), output.Sanitized(last.GetEvidence()[0]))
+		}
 		p.printEvidence(last)
 		return p.printPool(step.GetPool())
 	}
@@ -188,10 +191,11 @@ func (p *stepPrinter) printRelease(step *doproxyv1.OperationStep, last *doproxyv
 	}
 }
 
-// printEvidence prints what the result of a backend change or a route move rests on.
+// printEvidence prints what the result of a backend change, a route move or a corrected first release rests on.
 func (p *stepPrinter) printEvidence(last *doproxyv1.Operation) {
 	for _, e := range output.Sanitized(last).GetEvidence() {
 		switch {
+		case e.GetMessage() == p.rollout.GetGuard().GetMessage(): // the rollout that corrects a first release has the same result
 		case e.GetVerdict() == string(inventory.VerdictPassed):
 			p.s.Print(render.EvidenceText(p.s.Style, e))
 		case p.s.Style.Terminal:

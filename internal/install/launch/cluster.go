@@ -48,20 +48,28 @@ func updateSetting(ctx context.Context, r *provision.Remote, field string, s *pb
 
 // followOperation shows the progress of an operation until it ends.
 func followOperation(ctx context.Context, r dialer, id string, progress func(string)) (hasSucceeded bool, err error) {
+	last, err := watchOperation(ctx, r, id, func(op *pb.Operation) {
+		if op.GetMessage() != "" {
+			progress(op.GetMessage())
+		}
+	})
+	return last.GetState() == pb.Operation_STATE_SUCCEEDED, err
+}
+
+// watchOperation passes on each message of an operation until it ends, and returns the last one.
+func watchOperation(ctx context.Context, r dialer, id string, show func(*pb.Operation)) (last *pb.Operation, err error) {
 	c, err := openAPI(r)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	defer c.Close()
 	request := &pb.WatchOperationRequest{Name: "operations/" + id}
 	err = client.Follow(ctx, c, client.Retry{Repeat: true}, c.WatchOperation, request, func(op *pb.Operation) bool {
-		if op.GetMessage() != "" {
-			progress(op.GetMessage())
-		}
-		hasSucceeded = op.GetState() == pb.Operation_STATE_SUCCEEDED
-		return hasSucceeded
+		show(op)
+		last = op
+		return op.GetState() == pb.Operation_STATE_SUCCEEDED
 	})
-	return hasSucceeded, err
+	return last, err
 }
 
 // membershipOf returns the members of a node's store, or nil if that has no leader.

@@ -1,6 +1,7 @@
 package launch
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +27,8 @@ type correction struct {
 	requests []*pb.ApplyRequest
 	// changes are the results of their dry run, for the pools that differ from the file.
 	changes []*pb.PoolChange
+	// retries means that one of those pools has not passed its checks. Applying it repeats them, even if nothing changes.
+	retries bool
 	// skipped has a message for each pool that the file does not apply to.
 	skipped []string
 	// err is why the cluster could not be compared with the file. The run fails with it, but only after it has repaired the load
@@ -92,6 +95,7 @@ func (in *invocation) comparePools(ctx context.Context, member dialer, s *pb.Get
 			c.skipped = append(c.skipped, fmt.Sprintf("pool %s is skipped, because %s: to apply it, run `%s`", pool.Name, why, in.applyCommand()))
 			continue
 		}
+		c.retries = c.retries || hasChecks(stored[pool.Name])
 		m := api.SpecToProto(pool.PoolSpec)
 		if pool.DesiredSet {
 			m.Desired = new(int32(pool.Desired))
@@ -107,7 +111,7 @@ func (in *invocation) comparePools(ctx context.Context, member dialer, s *pb.Get
 
 // correctPools carries out a correction.
 func (in *invocation) correctPools(ctx context.Context, member dialer, c correction) error {
-	if len(c.changes) == 0 {
+	if len(c.changes) == 0 && !c.retries {
 		return c.err
 	}
 	const place = "file"
@@ -120,7 +124,7 @@ func (in *invocation) correctPools(ctx context.Context, member dialer, c correct
 		in.steps.Failed(place, explain(err))
 		return fmt.Errorf("applying %s: %w", in.file, err)
 	}
-	in.steps.Done(place, "applied to "+strings.Join(c.poolNames(), ", "))
+	in.steps.Done(place, "applied to "+cmp.Or(strings.Join(c.poolNames(), ", "), "repeat the checks"))
 	return sleep(ctx, 3*in.poll) // until the next health checks and reports, the status has the old failure
 }
 

@@ -23,7 +23,7 @@ func (pl *planner) explainFile(p *plan) {
 	if pl.shared.HasSettings() {
 		pl.console.Noticef("the cluster keeps its settings, such as limits and ingress: to change them, run `%s`", pl.applyCommand())
 	}
-	if len(c.requests) > 0 && len(c.changes) == 0 {
+	if len(c.requests) > 0 && len(c.changes) == 0 && !c.retries {
 		pl.console.Noticef("%s changes no pool, so an earlier failure may be shown again", pl.file)
 	}
 	for _, message := range c.skipped {

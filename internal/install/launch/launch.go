@@ -445,13 +445,16 @@ func (l *launcher) finish(ctx context.Context, member *provision.Remote) (*outco
 		return out, fmt.Errorf("%s is not responding: %w", out.URL, err)
 	}
 	l.steps.Done("address", out.URL)
+	if err := l.wait.awaitVerdicts(ctx); err != nil {
+		return out, err
+	}
 	current, err := l.wait.status(ctx)
 	if err != nil {
 		return out, err
 	}
 	out.addSites(current, known.ReservedIP)
 	checker := sitecheck.Checker{Dial: l.ssh.dial, Address: net.JoinHostPort(address, "80"), Status: current}
-	out.siteWarnings = checker.Warnings(ctx, current.GetPools())
+	out.siteWarnings = slices.Concat(l.wait.unverified, checker.Warnings(ctx, current.GetPools()))
 	return out, l.folder.change(func(r *record) { r.Unfinished = nil })
 }
 

@@ -20,6 +20,7 @@ type waiter struct {
 	hasPools    bool
 	outdated    []*pb.Condition // what has changed since the restored backup
 	unrecovered []string        // the pools that the backup cannot make serve
+	unverified  []string        // the warnings about first releases
 	crashed     []string        // the pools whose first crash has been shown
 	explained   []string        // the failing health checks that have been shown
 }

@@ -69,10 +69,10 @@ func (in *invocation) markPool(p *pb.Pool, mark string) error {
 	return in.folder.change(func(r *record) { r.Unfinished.Pools[poolID(p)] = mark })
 }
 
-// markServing records which pools serve. s may be nil.
+// markServing records which pools serve, except those that must also pass their checks. s may be nil.
 func (in *invocation) markServing(s *pb.GetStatusResponse) error {
 	for _, p := range s.GetPools() {
-		if p.GetServing() == 0 {
+		if p.GetServing() == 0 || hasChecks(p) {
 			continue
 		}
 		if err := in.markPool(p, servedMark); err != nil {
@@ -106,15 +106,20 @@ func (u *unfinishedLaunch) whyKept(ctx context.Context, member dialer, name stri
 		known = fingerprint(p)
 		isOwn = true
 	}
+	isUnproven, err := hasUnprovenChecks(ctx, member, p)
 	switch {
+	case err != nil:
+		return "", err
 	case !isOwn:
 		return "this launch did not create it", nil
 	case p == nil:
 		return "another command has deleted it", nil
-	case known == servedMark, p.GetServing() > 0:
+	case known == servedMark, p.GetServing() > 0 && !isUnproven:
 		return hasServed, nil
 	case known != fingerprint(p), p.GetPause() != nil:
 		return "another command has changed it", nil
+	case isUnproven:
+		return "", nil
 	}
 
 	// It may have served between two runs.

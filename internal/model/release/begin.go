@@ -37,6 +37,8 @@ type Intent struct {
 	Cause  *inventory.Cause
 	// SkipsGuard turns off the rollout guard and the canary for this release.
 	SkipsGuard bool
+	// IsRetry means that the request may be repeated to try a first release again, as that of a file or a deploy may.
+	IsRetry bool
 	// KeepsAdditions makes an Undo keep the tags and SSH keys that were added since Target.
 	KeepsAdditions bool
 }
@@ -49,6 +51,7 @@ func Begin(st *inventory.State, in Intent, now time.Time) Writes {
 	prepare(st, in.Kind, next, now)
 
 	s := start{origin: origin, st: st, intent: in, now: now, current: current, next: next, last: CurrentRollout(st, current)}
+	next.FirstRelease = s.firstRelease()
 	if s.isNewTemplate() && next.Template.IsEquivalent(&current.Template) {
 		return Writes{Pool: next, Rollout: join(st, in)}
 	}

@@ -9,7 +9,7 @@ func CurrentRollout(st *inventory.State, p *inventory.Pool) *inventory.Rollout {
 		return r
 	}
 	number := inventory.CurrentGeneration(st, p)
-	return &inventory.Rollout{Pool: p.Name, Generation: number, Stable: number, Phase: inventory.RolloutComplete}
+	return &inventory.Rollout{Pool: p.Name, Generation: number, Stable: number, Phase: inventory.RolloutComplete, Guard: firstGuard(p)}
 }
 
 // FirstGeneration returns the generation of a pool whose template never changed.

@@ -38,7 +38,7 @@ func (m *machine) canReturnTo(g *inventory.Generation) bool {
 // must not stay on two releases, so Follow rolls it back from that pause: see GroupFailure.
 func (m *machine) isRolledBackFor(reason Reason) bool {
 	switch {
-	case reason == CommandFailed, servesUnfinishedFix(m.State, m.Pool), CarriesAccessChange(m.State, m.Pool):
+	case reason == CommandFailed, servesUnfinishedFix(m.State, m.Pool), CarriesAccessChange(m.State, m.Pool), m.correctsFirstRelease():
 		return false
 	case reason.IsOfGuard(), m.Rollout.Phase == inventory.RolloutCanary:
 		return true

@@ -95,7 +95,7 @@ func (m *machine) judge() Decision {
 // judgeTraffic decides by what clients get. Canary analysis finds smaller differences than the guard does, but a canary is not bad while
 // the old droplets do worse.
 func (m *machine) judgeTraffic() Decision {
-	decision := m.judgeRequests()
+	decision := m.leaveChecksToFirstRelease(m.judgeRequests())
 	if decision.Verdict == Bad && decision.Reason == ProbesFail && m.hasCanary() { // no analysis is stored that would name the canary
 		decision.Message = "the canary failed: " + decision.Message
 	}

@@ -68,7 +68,7 @@ func (m *machine) awaitRestart(d Droplet) Decision {
 // canRestart reports whether this rollout has kept a droplet of the release that it would roll back to.
 func (m *machine) canRestart(d Droplet) bool {
 	isKept := d.IsRestorable() && d.KeptBy == m.Rollout.Generation
-	return isKept && hasStableTemplate(m.State, m.Rollout, d.Droplet)
+	return isKept && hasStableTemplate(m.State, m.Rollout, d.Droplet) && !m.correctsFirstRelease()
 }
 
 func (m *machine) wasRestarted(d Droplet) bool {

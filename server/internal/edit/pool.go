@@ -186,7 +186,8 @@ func (e *Editor) PlanPool(ctx context.Context, st *inventory.State, asked *PoolR
 		next = p
 	}
 	now := timing.StampNow()
-	writes, err := e.Begin(ctx, st, release.Intent{Kind: w.Kind, Pool: next, SkipsGuard: w.SkipsGuard}, now, tx)
+	intent := release.Intent{Kind: w.Kind, Pool: next, SkipsGuard: w.SkipsGuard, IsRetry: w.IsFile || w.Deploy != nil}
+	writes, err := e.Begin(ctx, st, intent, now, tx)
 	if err != nil {
 		return nil, err
 	}
@@ -257,6 +258,7 @@ func (e *Editor) newPool(ctx context.Context, st *inventory.State, w *PoolReques
 	if w.IsRestore() {
 		release.DistrustRestored(nil, next, next.Created)
 	}
+	next.FirstRelease = release.BeginFirst(st, release.Intent{Kind: w.Kind, Pool: next, SkipsGuard: w.SkipsGuard})
 	w.Result.AddTo(next)
 	guard, taken, err := e.ReadOrdinals(ctx, spec.HostnamePrefix)
 	if err != nil {

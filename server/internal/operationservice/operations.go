@@ -109,6 +109,9 @@ func (o operation) forCaller(ctx context.Context, name string) operation {
 // parseOperation returns the operation with an ID that needs no lookup, or nil.
 func (s *Service) parseOperation(id string) operation {
 	if pool, generation, ok := parseRollout(id); ok {
+		if generation == 0 {
+			return awaitFirstRelease(pool, s.releaseOperation(pool, 0, s.awaitSize))
+		}
 		return s.releaseOperation(pool, generation, s.awaitSize)
 	}
 	collection, rest, _ := strings.Cut(id, ".")

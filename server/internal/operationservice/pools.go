@@ -56,6 +56,9 @@ func (s *Service) poolOperation(pool, kind string) operation {
 				return m, next, nil
 			}
 			behind := view.LaggingNodes(st, p)
+			if len(behind) == 0 { // the leader may write the pool again, which gets a timeout of its own
+				loading = time.Time{}
+			}
 			if progress.Done && len(behind) > 0 {
 				m.State = pb.Operation_STATE_RUNNING
 				if loading.IsZero() {

@@ -1,0 +1,73 @@
+// Package firstrelease is the leader's controller that probes the first release of each new web pool, and stores the verdict. It changes
+// no droplet. Package release in internal/model has the rules.
+package firstrelease
+
+import (
+	"time"
+
+	"github.com/doproxy/doproxy/control"
+	"github.com/doproxy/doproxy/internal/controller/probes"
+	"github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/internal/model/timing"
+	"github.com/doproxy/doproxy/internal/model/verdict"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+type controller struct {
+	keys      inventory.Keys
+	scheduler *probes.Scheduler
+	probe     probes.Prober
+	watches   map[string]*release.FirstWatch // by pool
+}
+
+// New returns the controller for one term of leadership. probe must report client errors.
+func New(keys inventory.Keys, scheduler *probes.Scheduler, probe probes.Prober) control.Controller {
+	c := &controller{keys: keys, scheduler: scheduler, probe: probe}
+	return control.Controller{
+		Name: "first-release", Plan: c.plan, IsUnused: isUnused, CallTimeout: verdict.MaxProbeTime,
+		MinInterval: 200 * time.Millisecond, RetryMin: 50 * time.Millisecond, RetryMax: 5 * time.Second,
+	}
+}
+
+func isUnused(st *inventory.State) bool {
+	for p := range st.Pools.Values() {
+		if release.IsFirstPending(p) {
+			return false
+		}
+	}
+	return true
+}
+
+func (c *controller) plan(v control.View) (out control.Plan) {
+	st := v.State
+	if st.Err != nil || !st.Listed {
+		return out
+	}
+	out.Report = &control.Report{}
+
+	known := c.watches
+	c.watches = map[string]*release.FirstWatch{}
+	for p := range st.Pools.Values() {
+		if _, isQuarantined := st.Unreadable[c.keys.Pool(p.Name)]; isQuarantined {
+			continue
+		}
+		if w := known[p.Name].Observe(st, p, v.Now); w != nil {
+			c.watches[p.Name] = w
+			c.add(&out, w.Advance(st, p, v.Now), v.Now)
+		}
+	}
+	return out
+}
+
+// add adds one pool's step to a plan.
+func (c *controller) add(out *control.Plan, step release.FirstStep, now time.Time) {
+	if !step.IsEmpty() {
+		group := control.Group{Events: step.Events}
+		step.AddTo(&group.Writes, c.keys)
+		out.Groups = append(out.Groups, group)
+	}
+	if step.Need.Series != nil {
+		out.Next = timing.Sooner(out.Next, step.WakeAt)
+		c.scheduler.Plan(out, step.Need, c.probe, now)
+	}
+}
