@@ -1,6 +1,7 @@
 package scorecard
 
 import (
+	"slices"
 	"time"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
@@ -24,6 +25,10 @@ func badReleases() []*Situation {
 		{
 			Name: "API hangs, clients leave after 5 s", Kinds: replacements, Mix: impatient("/api/orders"),
 			New: with(Rule{Path: "/api", Takes: forever}),
+		},
+		{
+			Name: "one path in five hangs, clients leave after 5 s", Kinds: []Kind{Canary, Shift}, Rates: []float64{10},
+			Mix: slices.Concat(paths("/", "/", "/items", "/items"), impatient("/api/orders")), New: with(Rule{Path: "/api", Takes: forever}),
 		},
 		{Name: "API gives 500, five requests in six", Kinds: releases, Mix: mostlyAPI, New: with(Rule{Path: "/api", Status: 500})},
 		{
@@ -81,6 +86,10 @@ func outages() []*Situation {
 	all := []*Situation{
 		{Name: "pool hangs, clients request orders", Shared: hangs, Mix: impatient("/api/orders")},
 		{Name: "pool hangs, clients request events", Shared: hangs, Mix: impatient("/api/events")},
+		{
+			Name: "API hangs at three paths", Shared: []Rule{{Path: "/api", Takes: forever}},
+			Mix: slices.Concat(impatient("/api/orders"), impatient("/api/items"), impatient("/api/events")),
+		},
 		{Name: "health checks use up the rate limit", HealthPath: "/", Both: &App{Limit: 100}, Delay: 3 * time.Minute},
 	}
 	for _, s := range all {

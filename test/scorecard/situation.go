@@ -98,7 +98,9 @@ type Situation struct {
 
 // Situations returns all situations.
 func Situations() []*Situation {
-	return slices.Concat(healthySites(), healthyStarts(), healthyClients(), flakySites(), operations(), workers(), badReleases(), outages())
+	return slices.Concat(
+		healthySites(), healthyStarts(), healthyClients(), leavingClients(), flakySites(), operations(), workers(), badReleases(), outages(),
+	)
 }
 
 // Find returns the situation with a name. It panics if there is none.
