@@ -32,5 +32,5 @@ type TrafficCounts = stats.TrafficCounts
 // MinCompared is how many servers a pool must have to be compared with each other.
 const MinCompared = stats.MinCompared
 
-// HungRequest is a request whose client gave up, and that is known to be the application's failure.
+// HungRequest is a request whose client gave up. Unless it may be a long poll, it is the application's failure.
 type HungRequest = stats.HungRequest

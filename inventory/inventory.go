@@ -315,7 +315,7 @@ type Node struct {
 	VariantFigures map[string]map[string]VariantFigures `json:"variant_figures,omitempty"`
 	// PoolErrors has this node's rates for the pools that have an incident, of which any node fails more than 1% of the requests, or that
 	// some nodes reach and others do not. They cover about 10 seconds, or longer with little traffic. The sum over the nodes is the pool's
-	// error rate. A rate is rewritten when it changes by a quarter.
+	// error rate. A rate is rewritten when it changes by a quarter. A pool whose clients abandon requests has an entry too.
 	PoolErrors map[string]ErrorRate `json:"pool_errors,omitempty"`
 	// FailingDroplets names up to 100 droplets that fail most of this node's requests.
 	FailingDroplets []string `json:"failing_droplets,omitempty"`
@@ -367,6 +367,10 @@ type ErrorRate struct {
 	IsUnconfirmed bool `json:"unconfirmed,omitempty"`
 	// Paths are the few that have failed most often lately, masked as in FailingPaths. Spaces separate them, so that rates stay comparable.
 	Paths string `json:"paths,omitempty"`
+	// AbandonedPercent is the share of the last minutes' requests whose clients gave up, whether or not those count as failures, and
+	// AbandonedPaths is Paths for them. They may be the only members that are set. Older versions omit both.
+	AbandonedPercent int64  `json:"abandoned_percent,omitempty"`
+	AbandonedPaths   string `json:"abandoned_paths,omitempty"`
 }
 
 // Health of a droplet as this node sees it: that of its report, or up for a

@@ -299,6 +299,8 @@ type GenerationSample struct {
 	ResponseErrors int64 `json:"response_errors"`
 	// Unfinished are the Requests that neither got a response nor failed: they are in progress, or their client hung up.
 	Unfinished int64 `json:"unfinished,omitempty"`
+	// Abandoned are the Unfinished requests whose clients gave up after a wait. Older nodes omit them, and count some as ResponseErrors.
+	Abandoned int64 `json:"abandoned,omitempty"`
 	// Redundant are the ConnectErrors and ResponseErrors that stand for no further failed try. HAProxy counts some tries repeatedly.
 	Redundant int64 `json:"redundant,omitempty"`
 	// ResponseTimes are of responses below 500; older nodes include the others. When HAProxy is busy they are of a share of them.

@@ -123,6 +123,7 @@ func combine(a, b inventory.GenerationSample, sign int64) inventory.GenerationSa
 		ConnectErrors:  a.ConnectErrors + sign*b.ConnectErrors,
 		ResponseErrors: a.ResponseErrors + sign*b.ResponseErrors,
 		Unfinished:     a.Unfinished + sign*b.Unfinished,
+		Abandoned:      a.Abandoned + sign*b.Abandoned,
 		Redundant:      a.Redundant + sign*b.Redundant,
 		ResponseTimes:  times,
 	}

@@ -70,6 +70,8 @@ type Collector struct {
 	reported  map[string]inventory.ErrorRate
 	failing   []string
 
+	abandonedPaths failingPaths // also belongs to Run
+
 	mu      sync.Mutex
 	recent  []*Period // oldest first; only the current ones have servers
 	updated time.Time
@@ -81,7 +83,7 @@ type Collector struct {
 // New returns a Collector that measures while it runs.
 func New(o Options) *Collector {
 	return &Collector{
-		o: o, history: history{dir: o.Dir, logger: o.Logger}, totals: Table{}, paths: failingPaths{},
+		o: o, history: history{dir: o.Dir, logger: o.Logger}, totals: Table{}, paths: failingPaths{}, abandonedPaths: failingPaths{},
 		sampler: sampler{haproxy: o.HAProxy, oneIn: map[string]int{}, followed: map[string]time.Time{}},
 	}
 }
@@ -122,7 +124,7 @@ func (c *Collector) collect(ctx context.Context, sample haproxy.Sample) {
 	hasTraffic := len(p.Pools) > 0 || rejected > 0
 	if hadTraffic || hasTraffic || c.sampler.needsAdjustment() {
 		entries := c.readLog(ctx)
-		hung := c.countHung(entries, last, sample.Traffic, state)
+		hung := c.countAbandoned(entries, last, sample.Traffic, state)
 		c.paths.add(entries, hung, state, time.Now())
 		if err := c.sampler.adjust(ctx, p, state, c.cursor); err != nil {
 			c.o.Logger.Debug("cannot adjust log sampling", "error", err)

@@ -25,9 +25,11 @@ const recentRequests = time.Minute
 func (c *Collector) reportErrors() {
 	c.publishOutcomes()
 	state, now := c.o.State(), time.Now()
-	if next := c.errorRates(state, now); !maps.Equal(next, c.reported) {
-		c.reported = next
-		c.o.OnErrors(next)
+	rates := c.errorRates(state, now)
+	c.addAbandoned(rates, now)
+	if !maps.Equal(rates, c.reported) {
+		c.reported = rates
+		c.o.OnErrors(rates)
 	}
 	if next := c.outcomes.failingDroplets(state, now); !slices.Equal(next, c.failing) {
 		c.failing = next
@@ -87,7 +89,7 @@ func (c *Collector) errorRates(state *inventory.State, now time.Time) map[string
 		if isElevated(rate) { // a request that hung counts one period after it is logged
 			rate.Paths = c.paths.since(pool, verdict.Health.Judge(w.all, now).Start.Add(-2*minPeriod))
 		}
-		if last := c.reported[pool]; isSimilar(rate, last) && hasMainPath(last, rate) {
+		if last := c.reported[pool]; isSimilar(rate, last) && hasMainPath(last.Paths, rate.Paths) {
 			rate = last
 		}
 		rates[pool] = rate

@@ -4,9 +4,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/internal/model/accesslog"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/routing"
 	"github.com/doproxy/doproxy/internal/model/treatment"
@@ -14,31 +16,77 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// countHung finds the abandoned requests that are failures among the log entries between two samples. It adds them to HAProxy's
-// counters, from which alerts, rollouts and shifts all get their failures, and returns them.
-func (c *Collector) countHung(entries []accesslog.Entry, last, now *haproxy.Traffic, state *inventory.State) []accesslog.Entry {
+// A node reports the abandoned requests of abandonedSpan, if there are at least minAbandoned.
+const (
+	abandonedSpan = 3 * time.Minute
+	minAbandoned  = 3
+)
+
+// countAbandoned adds the abandoned requests among the log entries between two samples to HAProxy's counters, from which alerts, rollouts
+// and shifts all get them. It returns those that are failures.
+func (c *Collector) countAbandoned(entries []accesslog.Entry, last, now *haproxy.Traffic, state *inventory.State) []accesslog.Entry {
 	site := sync.OnceValue(func() *treatment.Site { return treatment.NewSite(state) })
-	hung := c.responses.FindHung(entries, verdict.Period{
-		Successes: func(pool, server string) int64 {
-			counts := increase(last.Apps[pool], now.Apps[pool])
-			if server != "" {
-				counts = increase(last.Servers[pool+"/"+server], now.Servers[pool+"/"+server])
-			}
-			return counts.Responses - counts.ServerErrors
-		},
-		Peers:     func(pool string) []string { return splitPeers(state, pool) },
-		MayBeSlow: func(e *accesslog.Entry) bool { return hasOwnTimeout(site(), e) },
-		Baselines: baselines(state),
+	compared := sync.OnceValue(func() map[string]bool { return comparedPools(state) })
+	successes := func(pool, server string) int64 {
+		counts := increase(last.Apps[pool], now.Apps[pool])
+		if server != "" {
+			counts = increase(last.Servers[pool+"/"+server], now.Servers[pool+"/"+server])
+		}
+		return counts.Responses - counts.ServerErrors
+	}
+	hung, unexplained := c.responses.FindAbandoned(entries, verdict.Period{
+		Successes:     successes,
+		MayBeSlow:     func(e *accesslog.Entry) bool { return hasOwnTimeout(site(), e) },
+		IsCompared:    func(pool string) bool { return compared()[pool] },
+		DoesProbeHang: func(pool string) bool { return condition.DoesProbeHang(state, pool) },
 	})
 
-	for i := range hung {
-		e := &hung[i] // it shares memory with the whole log
-		c.outcomes.expectAbandoned(strings.Clone(e.Pool))
-		c.o.HAProxy.CountHung(haproxy.HungRequest{
+	all := slices.Concat(hung, unexplained)
+	byPool := map[string]int64{}
+	for i := range all {
+		e := &all[i] // it shares memory with the whole log
+		r := haproxy.HungRequest{
 			Pool: strings.Clone(e.Pool), Server: strings.Clone(e.Server), Split: strings.Clone(e.Split), Path: strings.Clone(e.Path),
-		})
+			MayBeLongPoll: i >= len(hung),
+		}
+		if !r.MayBeLongPoll {
+			c.outcomes.expectAbandoned(r.Pool)
+		}
+		c.o.HAProxy.CountHung(r)
+		byPool[r.Pool]++
+	}
+
+	c.abandonedPaths.add(nil, all, state, time.Now())
+	for pool, w := range c.outcomes.pools {
+		responses := increase(last.Apps[pool], now.Apps[pool]).Responses
+		w.departures = w.departures.Add(time.Now(), verdict.Counts{Requests: responses + byPool[pool], Failures: byPool[pool]})
+		c.outcomes.pools[pool] = w
 	}
 	return hung
+}
+
+// addAbandoned sets the abandoned requests in the pools' rates. It keeps the reported ones while they are close.
+func (c *Collector) addAbandoned(rates map[string]inventory.ErrorRate, now time.Time) {
+	start := now.Add(-abandonedSpan)
+	for pool, w := range c.outcomes.pools {
+		counts := w.departures.Since(start)
+		percent := int64(100 * counts.Ratio())
+		paths := c.abandonedPaths.since(pool, start)
+		switch last := c.reported[pool]; {
+		case counts.Failures < minAbandoned, percent == 0:
+			percent = 0
+			paths = ""
+		case isClose(percent, last.AbandonedPercent) && hasMainPath(last.AbandonedPaths, paths):
+			percent = last.AbandonedPercent
+			paths = last.AbandonedPaths
+		}
+
+		if rate, isReported := rates[pool]; isReported || percent > 0 {
+			rate.AbandonedPercent = percent
+			rate.AbandonedPaths = paths
+			rates[pool] = rate
+		}
+	}
 }
 
 // hasOwnTimeout reports whether a rule for a part of the pool lets a logged request wait longer than its client did.
@@ -48,31 +96,19 @@ func hasOwnTimeout(site *treatment.Site, e *accesslog.Entry) bool {
 	return slices.ContainsFunc(t.Outcomes, func(o treatment.Outcome) bool { return o.HasOwnTimeout && o.Timeout.Value > e.Duration })
 }
 
-// splitPeers returns the other pools of the splits that a pool is in.
-func splitPeers(state *inventory.State, pool string) (peers []string) {
-	for owner := range state.Pools.Values() {
-		if len(owner.Backend.Split) > 0 && slices.Contains(owner.SplitPools(), pool) {
-			peers = append(peers, owner.SplitPools()...)
-		}
-	}
-	slices.Sort(peers)
-	return slices.DeleteFunc(peers, func(name string) bool { return name == pool })
-}
-
-// baselines returns, for each pool in a rollout or a shift, the pools that served its requests before.
-func baselines(state *inventory.State) map[string][]string {
-	all := map[string][]string{}
+// comparedPools returns the pools in a rollout or a shift whose requests are judged.
+func comparedPools(state *inventory.State) map[string]bool {
+	isCompared := map[string]bool{}
 	for p := range state.Pools.Values() {
-		if release.IsInProgress(state.Rollouts.Get(p.Name)) {
-			all[p.Name] = append(all[p.Name], p.Name)
+		if release.IsWatched(state, p) {
+			isCompared[p.Name] = true
 		}
 		if !p.Shift.IsActive() {
 			continue
 		}
-		previous := slices.DeleteFunc(p.SplitPools(), func(name string) bool { return p.Shift.Previous[name] == 0 })
 		for _, name := range p.SplitPools() {
-			all[name] = append(all[name], previous...)
+			isCompared[name] = true
 		}
 	}
-	return all
+	return isCompared
 }

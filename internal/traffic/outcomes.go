@@ -23,6 +23,8 @@ type poolOutcomes struct {
 	// cutOff and abandoned are parts of the application's and of HAProxy's failures. nextAbandoned is for the next period.
 	cutOff, abandoned verdict.Window
 	nextAbandoned     int64
+	// departures has the responses and all abandoned requests, with the latter as its failures.
+	departures verdict.Window
 	// hasServed means that this node has seen the pool with a serving droplet.
 	hasServed bool
 	// openChecks are the route checks that may still be in progress.

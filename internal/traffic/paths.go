@@ -56,8 +56,8 @@ func (f failingPaths) since(pool string, start time.Time) string {
 	return strings.Join(verdict.TopPaths(all...), " ")
 }
 
-// hasMainPath reports whether a reported rate names the path that now fails most. Changes among the others are not worth a write.
-func hasMainPath(last, now inventory.ErrorRate) bool {
-	main, _, _ := strings.Cut(now.Paths, " ")
-	return main == "" || slices.Contains(strings.Fields(last.Paths), main)
+// hasMainPath reports whether the reported paths have the one that now fails most. Changes among the others are not worth a write.
+func hasMainPath(last, now string) bool {
+	main, _, _ := strings.Cut(now, " ")
+	return main == "" || slices.Contains(strings.Fields(last), main)
 }

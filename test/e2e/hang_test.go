@@ -95,12 +95,15 @@ func (c *cluster) hangAtOrders(which dosim.Selector) {
 	}
 }
 
-// TestHangingApplicationIsAnOutage: its health check passes, and every client gives up before the pool's timeout.
+// TestHangingApplicationIsAnOutage: its health check passes, and every client gives up before the pool's timeout. A probe hangs too.
 //
 //test:schedule idle
 func TestHangingApplicationIsAnOutage(t *testing.T) {
 	t.Parallel()
-	c, _ := newVisitedCluster(t)
+	c := start(t, "--nodes", "1", "--desired", "2")
+	v := &visitors{t: t, site: at(c.Nodes, "http://a.test")[0]}
+	v.repeat(4, v.request(http.MethodGet, "/", nil))
+	v.await(&v.served, 20)
 	awaitErrors := func(want bool) {
 		eventually(t, fmt.Sprint("pool.errors is active: ", want), func() error {
 			if out := c.run(0, "status", "-o", "json").stdout; strings.Contains(out, `"pool.errors"`) != want {
@@ -110,7 +113,9 @@ func TestHangingApplicationIsAnOutage(t *testing.T) {
 		})
 	}
 
-	c.hangAtOrders(dosim.Selector{})
+	if err := (dosim.Admin{URL: c.DigitalOcean.URL}).SetBehaviour(t.Context(), dosim.Selector{}, dosim.Behaviour{HangsAt: "/"}); err != nil {
+		t.Fatal(err)
+	}
 	awaitErrors(true)
 	if err := (dosim.Admin{URL: c.DigitalOcean.URL}).SetBehaviour(t.Context(), dosim.Selector{}, dosim.Behaviour{}); err != nil {
 		t.Fatal(err)

@@ -85,7 +85,7 @@ func (s *Sync) DiscountRequest(backend string) {
 	s.own[backend]++
 }
 
-// CountHung adds a failure to the counters of the next sample.
+// CountHung adds an abandoned request to the counters of the next sample.
 func (s *Sync) CountHung(r stats.HungRequest) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

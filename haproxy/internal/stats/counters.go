@@ -52,6 +52,8 @@ type total struct {
 	otherRequests int64
 	// failedTries are a server's tries that ended without a response, and cutOff the responses that it did not finish.
 	failedTries, cutOff int64
+	// abandoned is that of inventory.GenerationSample.
+	abandoned int64
 
 	update   int   // in which there were requests last
 	requests int64 // in that update

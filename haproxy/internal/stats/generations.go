@@ -71,6 +71,7 @@ func (g *generationTotals) update(
 			sum.ConnectErrors += now.ConnectErrors - s.counted.ConnectErrors
 			sum.ResponseErrors += now.ResponseErrors - s.counted.ResponseErrors
 			sum.Unfinished += now.unfinished() - s.counted.unfinished()
+			sum.Abandoned += now.abandoned - s.counted.abandoned
 			sum.Redundant += now.redundant() - s.counted.redundant()
 		}
 		if responses := times[name]; len(responses) > 0 {

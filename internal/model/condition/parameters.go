@@ -19,6 +19,9 @@ const (
 	ParameterWebhook   = "webhook"
 )
 
+// ParameterProbeHangs is "true" if a probe of a pool got no response either, otherwise "false".
+const ParameterProbeHangs = "probe_hangs"
+
 // Names of the parameters of a fix that returns to an earlier generation.
 const (
 	ParameterGeneration = "generation"  // the one that fails

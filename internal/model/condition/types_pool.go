@@ -2,6 +2,9 @@ package condition
 
 import "github.com/doproxy/doproxy/inventory"
 
+// PoolRequestsAbandoned is the type of the warning about clients that give up.
+const PoolRequestsAbandoned inventory.EventType = "pool.requests_abandoned"
+
 // Types about pools, their templates and their healing.
 const (
 	PoolCheckFailing    inventory.EventType = "pool.check_failing"
@@ -147,6 +150,14 @@ var poolTypes = []Entry{
 		Family:  Application,
 		Paging:  Paging{Never: true}, // the outage's own incident stays open
 		Guide:   Guide{Links: []Link{ToErrors, ToDroplets}, Actions: []Action{Undo}, ReplacesFix: true},
+	},
+	{
+		Type: PoolRequestsAbandoned, Kind: Condition, Severity: Warning,
+		Meaning:    "Clients give up waiting for a pool's responses. Their requests hang, or are long polls.",
+		Fix:        "Give a long poll's path its own timeout. Otherwise see doproxy logs.",
+		Parameters: []string{ParameterProbeHangs},
+		SymptomOf:  []inventory.EventType{inventory.EventPoolDown, inventory.EventPoolErrors},
+		Guide:      Guide{Links: []Link{ToLogs}},
 	},
 	{
 		Type: inventory.EventPoolRestored, Kind: EventAndCondition, Severity: Warning,

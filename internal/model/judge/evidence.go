@@ -28,12 +28,17 @@ type Side struct {
 	Open, Abandoned int64
 	// FailingPaths are the paths with the most failures, if any are known.
 	FailingPaths []string
+	// Departures has all requests that have ended. Its failures are those whose clients gave up after a wait, at AbandonedPaths.
+	Departures     verdict.Window
+	AbandonedPaths []string
 }
 
 // Before is what clients got before the change.
 type Before struct {
 	Clients verdict.Counts
 	Open    int64
+	// Abandoned is how many of the Clients gave up after a wait.
+	Abandoned int64
 }
 
 // Rules are the limits of one change.
@@ -43,6 +48,8 @@ type Rules struct {
 	// IsLimitBinding means that MaxErrorRate alone decides for the role Instead, unless a request failed before the change. Otherwise a
 	// quiet time before it could never show that the change is to blame.
 	IsLimitBinding bool
+	// MaxAbandonRate is a lower limit for a new side whose clients give up clearly more often than those of the old one, or 0.
+	MaxAbandonRate float64
 	// HasChecks means that the probes are the pool's declared checks, which clients' successes do not outweigh.
 	HasChecks bool
 	Role      Role

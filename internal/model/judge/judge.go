@@ -12,7 +12,7 @@ import (
 
 // Change returns the result for a change at a time. The package's documentation has the rules.
 func Change(e Evidence, rules Rules, now time.Time) Result {
-	t := trial{Evidence: e, Rules: rules, now: now}
+	t := trial{Evidence: e, Rules: rules, now: now}.withAbandoned()
 	result := t.decide()
 	result.IsOldBroken = t.isOldBroken()
 	return result

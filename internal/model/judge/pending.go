@@ -142,7 +142,7 @@ func (t trial) awaitFirstClient() (Result, bool) {
 func NeedsProbes(e Evidence, rules Rules, now time.Time) bool {
 	const minProbeTime = 6 * time.Second
 
-	t := trial{Evidence: e, Rules: rules, now: now}
+	t := trial{Evidence: e, Rules: rules, now: now}.withAbandoned()
 	switch {
 	case len(t.Probes.New) == 0: // even with many clients, because only probes notice a response that stalls
 		return true

@@ -61,6 +61,7 @@ type Watch struct {
 	// open, oldOpen and openBefore are the requests that await a response: of the new droplets, of the old ones, and the most that the
 	// pool had before a new one served.
 	open, oldOpen, openBefore int64
+	abandonedPaths            []string
 
 	isEnforced     func(path string) bool // of a declared check that failed before
 	series         *probing.Series
@@ -106,6 +107,10 @@ func (w *Watch) Observe(st *inventory.State, p *inventory.Pool, now time.Time) *
 	w.clients = w.clients.Observe(now, samples)
 	w.failingPaths = verdict.FailingPaths(st, p.Name, func(generation int64) bool { return isNewSample(st, r, generation) })
 	w.observeOpen(samples)
+	w.abandonedPaths = verdict.AbandonmentOf(st, p.Name).Paths
+	if AwaitsCanary(r) { // its analysis does not count abandoned requests
+		w.rules.MaxAbandonRate = verdict.Health.Ratio
+	}
 	w.observeStartups(st, p, now)
 	return w
 }
@@ -199,6 +204,9 @@ func (w *Watch) evidence() judge.Evidence {
 		IsProbing: !w.hasProbeResult && w.series.AwaitsNew(),
 	}
 	e.New.FailingPaths = w.failingPaths
+	e.New.Departures = w.clients.SubjectDepartures
+	e.Old.Departures = w.clients.BaselineDepartures
+	e.New.AbandonedPaths = w.abandonedPaths
 	if w.errorPercent > 0 {
 		e.Before.Clients = verdict.Counts{Requests: 100, Failures: int64(w.errorPercent)}
 	}

@@ -13,6 +13,9 @@ type Comparison struct {
 	analysis.History
 	Subject  Window `json:"subject,omitempty"`
 	Baseline Window `json:"baseline,omitempty"`
+	// SubjectDepartures and BaselineDepartures also have the abandoned requests, and only those as their failures.
+	SubjectDepartures  Window `json:"-"`
+	BaselineDepartures Window `json:"-"`
 }
 
 // Begin returns a comparison that begins now. subject is a key of inventory.PoolSample.Generations.
@@ -27,5 +30,12 @@ func (c Comparison) Observe(now time.Time, samples map[string]inventory.PoolSamp
 		History:  next,
 		Subject:  c.Subject.Add(now, Count(next.Canary).Since(Count(c.Canary))),
 		Baseline: c.Baseline.Add(now, Count(next.Stable).Since(Count(c.Stable))),
+
+		SubjectDepartures:  c.SubjectDepartures.Add(now, countDepartures(next.Canary).Since(countDepartures(c.Canary))),
+		BaselineDepartures: c.BaselineDepartures.Add(now, countDepartures(next.Stable).Since(countDepartures(c.Stable))),
 	}
+}
+
+func countDepartures(s inventory.GenerationSample) Counts {
+	return Counts{Requests: Count(s).Requests + s.Abandoned, Failures: s.Abandoned}
 }

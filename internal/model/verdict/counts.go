@@ -54,5 +54,5 @@ func (c Counts) String() string {
 // Waiting returns at most how many requests to some of a pool's servers still await a response. totals are those servers' part of the
 // sample, in which requests stay unfinished after their clients have left.
 func Waiting(totals inventory.GenerationSample, pool inventory.PoolSample) int64 {
-	return max(0, min(totals.Unfinished, int64(pool.InFlight)))
+	return max(0, min(totals.Unfinished-totals.Abandoned, int64(pool.InFlight)))
 }

@@ -2,7 +2,7 @@
 // Rollouts, shifts, staged backends, status and incidents share this measurement, and each has its own Threshold.
 //
 // A failure is a 5xx response from the application or from HAProxy, a failed connection, or a response that the server cut off. A client
-// that hangs up is one only if ResponseHistory shows that the application hangs. No traffic is Unknown, never Good.
+// that hangs up is one only if FindAbandoned shows that the application hangs. No traffic is Unknown, never Good.
 //
 // A Threshold finds gross failure within seconds. Small differences and latency take the sequential test of package analysis, which a
 // Comparison also feeds. Nothing here reads a clock or has an effect outside its receiver.

@@ -48,7 +48,7 @@ func maskPath(target string) string {
 	return "/" + strings.Join(segments, "/")
 }
 
-// HasFailed reports whether a logged request failed on a server. FindHung decides about those whose clients have left.
+// HasFailed reports whether a logged request failed on a server. FindAbandoned decides about those whose clients have left.
 func HasFailed(e *accesslog.Entry) bool {
 	if e.Server == "" {
 		return false

@@ -2,6 +2,7 @@ package verdict
 
 import (
 	"math"
+	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/inventory"
@@ -61,4 +62,25 @@ func (r Report) IsBad(t Threshold) bool {
 func (r Report) Latest() Verdict {
 	c := Counts{r.LatestRequests, r.LatestFailures}
 	return Threshold{Ratio: Health.Ratio}.decide(c.Ratio(), c, 0)
+}
+
+// Abandonment is what the nodes report about the requests to a pool whose clients gave up. It is zero if there are hardly any.
+type Abandonment struct {
+	// Percent is their share on the node where it is highest.
+	Percent int64
+	Paths   []string
+}
+
+// AbandonmentOf returns the abandonment of a pool.
+func AbandonmentOf(st *inventory.State, pool string) (a Abandonment) {
+	paths := inventory.FailingPaths{}
+	for n := range st.Nodes.Values() {
+		rate := n.PoolErrors[pool]
+		a.Percent = max(a.Percent, rate.AbandonedPercent)
+		for rank, path := range strings.Fields(rate.AbandonedPaths) {
+			paths[path] += rate.AbandonedPercent * int64(maxNamedPaths-rank)
+		}
+	}
+	a.Paths = TopPaths(paths)
+	return a
 }

@@ -2,49 +2,34 @@ package verdict
 
 import (
 	"net/http"
-	"regexp"
 	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/accesslog"
 )
 
-const (
-	// poolResponses and endpointResponses are how many response times are remembered, and maxEndpoints for how many endpoints of a pool.
-	poolResponses     = 200
-	endpointResponses = 20
-	maxEndpoints      = 200
-	maxEndpointLength = 100
-)
+// poolResponses is how many response times of a pool are remembered.
+const poolResponses = 200
 
-// ResponseHistory has how long each pool's latest successful responses took. The zero value is empty.
+// ResponseHistory has how long each pool's latest successful responses took, and where its clients have left. The zero value is empty.
 type ResponseHistory struct {
-	pools     map[string]*poolHistory
-	responses int64 // orders the endpoints by their last response
+	pools map[string]*poolHistory
 }
 
 type poolHistory struct {
-	all       responseTimes
-	endpoints map[string]*responseTimes
-
-	// strangers are the latest different endpoints that were late without ever having responded, the oldest first.
-	strangers []stranger
+	latencies []time.Duration
+	// leftPaths are the latest different paths at which clients left after an unusually long wait, the oldest first.
+	leftPaths []leftPath
 	// hungAt is when a request was last found to hang.
 	hungAt time.Time
-}
-
-type responseTimes struct {
-	latest []time.Duration
-	last   int64 // of ResponseHistory.responses
-	// wereLate says of an endpoint's latest requests outside rollouts and shifts whether their clients gave up.
-	wereLate []bool
 }
 
 // Learn adds the successful responses among some log entries, and forgets the pools that no longer exist.
 func (h *ResponseHistory) Learn(entries []accesslog.Entry, exists func(pool string) bool) {
 	for i := range entries {
 		if e := &entries[i]; isSuccess(e) {
-			h.add(e)
+			p := h.of(e.Pool)
+			p.latencies = append(p.latencies[max(0, len(p.latencies)+1-poolResponses):], e.Latency)
 		}
 	}
 	for pool := range h.pools {
@@ -65,60 +50,18 @@ func (h *ResponseHistory) of(pool string) *poolHistory {
 		h.pools = map[string]*poolHistory{}
 	}
 	if h.pools[pool] == nil {
-		h.pools[strings.Clone(pool)] = &poolHistory{endpoints: map[string]*responseTimes{}} // an entry shares memory with the whole log
+		h.pools[strings.Clone(pool)] = new(poolHistory) // an entry shares memory with the whole log
 	}
 	return h.pools[pool]
 }
 
-func (h *ResponseHistory) add(e *accesslog.Entry) {
-	p, endpoint := h.of(e.Pool), endpointOf(e)
-	if p.endpoints[endpoint] == nil {
-		p.makeRoom()
-		p.endpoints[endpoint] = new(responseTimes)
-	}
-
-	h.responses++
-	p.all.add(e.Latency, poolResponses)
-	p.endpoints[endpoint].add(e.Latency, endpointResponses)
-	p.endpoints[endpoint].last = h.responses
-}
-
-// makeRoom forgets the endpoint that has had no response for longest, if there are too many.
-func (p *poolHistory) makeRoom() {
-	if len(p.endpoints) < maxEndpoints {
-		return
-	}
-	oldest := ""
-	for endpoint, times := range p.endpoints {
-		if oldest == "" || times.last < p.endpoints[oldest].last {
-			oldest = endpoint
-		}
-	}
-	delete(p.endpoints, oldest)
-}
-
-func (t *responseTimes) add(latency time.Duration, most int) {
-	t.latest = append(t.latest[max(0, len(t.latest)+1-most):], latency)
-}
-
-// areMostlyBelow reports whether nine in ten of the responses took less than a time.
-func (t *responseTimes) areMostlyBelow(wait time.Duration) bool {
+// mostlyRespondsWithin reports whether at most one in ten of the responses took as long as a wait.
+func (p *poolHistory) mostlyRespondsWithin(wait time.Duration) bool {
 	slower := 0
-	for _, latency := range t.latest {
+	for _, latency := range p.latencies {
 		if latency >= wait {
 			slower++
 		}
 	}
-	return 10*slower <= len(t.latest)
-}
-
-var (
-	identifier = regexp.MustCompile(`/[^/?]*[0-9][^/?]*`)
-	queryValue = regexp.MustCompile(`=[^&]*`)
-)
-
-// endpointOf returns a request's method and URL, without the segments that look like IDs and without the values of its query.
-func endpointOf(e *accesslog.Entry) string {
-	path, query, _ := strings.Cut(e.Path[:min(len(e.Path), maxEndpointLength)], "?")
-	return e.Method + " " + identifier.ReplaceAllString(path, "/*") + "?" + queryValue.ReplaceAllString(query, "")
+	return 10*slower <= len(p.latencies)
 }
