@@ -111,6 +111,8 @@ type Shift struct {
 type ShiftBaseline struct {
 	Requests int64 `json:"requests,omitempty"`
 	Failures int64 `json:"failures,omitempty"`
+	// Abandoned is how many of the Requests had clients that gave up after a wait.
+	Abandoned int64 `json:"abandoned,omitempty"`
 	// Open is the most requests that awaited their responses together.
 	Open int64 `json:"open,omitempty"`
 }

@@ -55,15 +55,22 @@ func (h *history) evidence(st *inventory.State, p *inventory.Pool, now time.Time
 	e := judge.Evidence{
 		Began:     h.clients.Since,
 		New:       judge.Side{Clients: h.clients.Subject, Open: openRequests(st, s.Candidate), FailingPaths: failingPaths(st, p)},
-		Before:    judge.Before{Clients: countsOf(s.Before), Open: s.Before.Open},
+		Before:    judge.Before{Clients: countsOf(s.Before), Open: s.Before.Open, Abandoned: s.Before.Abandoned},
 		Probes:    h.probes.Evidence(results, func(path string) bool { return isEnforced(st, s, path) }),
 		IsProbing: len(results) == 0 && len(healthyServers(st, s.Candidate).Droplets) > 0,
+	}
+	e.New.Departures = h.clients.SubjectDepartures
+	e.New.AbandonedPaths = verdict.AbandonmentOf(st, s.Candidate).Paths
+	if s.Before.Abandoned == 0 { // the step then waits until it has enough of them for a comparison
+		e.New.Abandoned = h.clients.Canary.Abandoned
 	}
 	if takesAll(s) {
 		return e
 	}
 
 	e.Old = judge.Side{Clients: h.clients.Baseline, Open: openRequests(st, othersIn(s.Weights, s)...)}
+	e.Old.Departures = h.clients.BaselineDepartures
+	e.Old.Abandoned = h.clients.Stable.Abandoned
 	if result := h.clients.Judge(s.Policy, now); result.Verdict == inventory.VerdictFailed {
 		e.AnalysisFailure = "pool " + s.Candidate + " is worse: " + release.DescribeAnalysis(result)
 	}
@@ -92,7 +99,10 @@ func (h *history) rules(target *inventory.Pool, s *inventory.Shift) judge.Rules 
 
 	// On a quiet site, the requests that confirm or refute some failures may take until the deadline.
 	rules.Patience = max(time.Duration(s.Policy.Duration), rules.HangTime)
-	if clients := verdict.Count(h.clients.Canary); clients.Requests < int64(s.Policy.MinRequests) && clients.Ratio() >= rules.MaxErrorRate {
+	clients := verdict.Count(h.clients.Canary)
+	areMostAbandoned := h.clients.Canary.Abandoned > clients.Requests
+	isInDoubt := clients.Ratio() >= rules.MaxErrorRate || areMostAbandoned
+	if clients.Requests < int64(s.Policy.MinRequests) && isInDoubt {
 		rules.Patience = max(rules.Patience, time.Duration(s.Policy.Deadline))
 	}
 	return rules
@@ -102,7 +112,8 @@ func (h *history) rules(target *inventory.Pool, s *inventory.Shift) judge.Rules 
 func (h *history) before(s *inventory.Shift) inventory.ShiftBaseline {
 	baseline := s.Before
 	if others := verdict.Count(h.clients.Stable); others.Requests > 0 {
-		baseline.Requests = others.Requests
+		baseline.Abandoned = h.clients.Stable.Abandoned
+		baseline.Requests = others.Requests + baseline.Abandoned
 		baseline.Failures = others.Failures
 	}
 	return baseline

@@ -64,8 +64,9 @@ func samples(st *inventory.State, p *inventory.Pool) map[string]inventory.PoolSa
 				continue
 			}
 			counted, source := verdict.WholePool(sample), "pool"
-			counted.Unfinished = waiting(sample)                 // one that hangs would count as a success until its timeout
-			if routes := of.Pools[p.Name].Split; routes != nil { // the pools' other routes are not comparable
+			counted.Abandoned = analysis.Total(sample).Abandoned
+			counted.Unfinished = waiting(sample) + counted.Abandoned // one that hangs would count as a success
+			if routes := of.Pools[p.Name].Split; routes != nil {     // the pools' other routes are not comparable
 				counted, source = routes[pool], "routes"
 			} else if serving.IsInMaintenance(st.Pools.Get(pool)) { // the shift moves no client to this page
 				counted, source = analysis.Total(sample), "servers"

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/internal/traffic"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -42,6 +43,11 @@ func (s *Service) ShiftBaseline(ctx context.Context, pools []string) (sum invent
 		sum.Requests += steps[start].Requests
 		sum.Failures += steps[start].Failures
 		sum.Open = max(sum.Open, steps[start].Open)
+	}
+
+	for _, pool := range pools {
+		percent := verdict.AbandonmentOf(s.state(), pool).Percent
+		sum.Abandoned = max(sum.Abandoned, (sum.Requests*percent+99)/100)
 	}
 	return sum
 }
