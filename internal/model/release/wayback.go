@@ -39,7 +39,9 @@ func (w *Watch) judgeAgainstBefore(now time.Time) judge.Result {
 	evidence := w.evidence()
 	evidence.Old = judge.Side{}
 	evidence.Probes = probing.Evidence{}
+	evidence.Before.Abandoned = w.clients.Stable.Abandoned
 	evidence.Before.Clients = evidence.Before.Clients.Add(verdict.Count(w.clients.Stable))
+	evidence.Before.Clients.Requests += evidence.Before.Abandoned
 	rules := w.rules
 	rules.Role = judge.Instead
 	return judge.Change(evidence, rules, now)
