@@ -299,7 +299,7 @@ func TestApplyDuringARollout(t *testing.T) {
 	file := b.write("pools.yml", first)
 	b.fake.pools[0].ActiveRollout = rollingOut("progressing", 7)
 	b.fake.rollout.course = []*doproxyv1.WatchRolloutResponse{watched(rollingOut("progressing", 7)), watched(rollingOut("complete", 10))}
-	if got := b.run("apply", "-f", file); got.exit != 0 || !strings.Contains(got.out, "\nweb is rolled out: generation 4, 10 droplets.\nSuccess: ") {
+	if got := b.run("apply", "-f", file); got.exit != 0 || !strings.Contains(got.out, "Success: web is rolled out: generation 4, 10 droplets.\n") {
 		t.Errorf("exit %d:\n%s%s", got.exit, got.out, got.err)
 	}
 	b = newBench(t)

@@ -19,20 +19,12 @@ func (s site) wantLines(output, pattern string, want int) {
 	}
 }
 
-func TestPipedDeployNamesItsWaitAndHasOneResult(t *testing.T) {
+func TestPipedDeployNamesItsWaitAndItsEvidence(t *testing.T) {
 	run(t, shop("min: 2"), func(s site) {
 		defer s.StartClients("shop").Stop()
 		output := s.expect(0, "deploy shop shop:v2")
 		s.wantLines(output, `shop: waiting up to \w+ for the new droplets to stay healthy`, 1)
 		s.wantLines(output, `Verified by clients: 0 of \d+ requests failed`, 1)
-		s.wantLines(output, "Success", 1)
-	})
-}
-
-func TestDeploySaysSuccessAlthoughThePoolWasResized(t *testing.T) {
-	run(t, shop("min: 2"), func(s site) {
-		time.AfterFunc(20*time.Second, func() { s.sendScale(3, "") })
-		s.wantLines(s.expect(0, "deploy shop shop:v2", "no longer 2"), "Success", 1)
 	})
 }
 

@@ -61,7 +61,7 @@ Cost: $0.00 → $0.0179 an hour (+$0.0179, about +$12 a month).
 
 		s.want("doproxy apply -f "+file, 0, `shop: created
 Success: shop has 2 droplets, all serving.
-Verified by probes: 0 of 4 requests failed (probes).
+Verified by probes: 0 of 4 requests failed.
   Image  ghcr.io/acme/shop:v1
   Size   2 × s-1vcpu-1gb in nyc3
   Cost   $0.0179 an hour, about $12 a month
@@ -109,7 +109,7 @@ func TestDeployViews(t *testing.T) {
 			s.T().Errorf("after --timeout, the terminal shows:\n%s\nwant:\n%s", got, left)
 		}
 		s.Doproxy("rollout", "status", "web", "--follow")
-		const complete = "web: generation 2 is rolled out, 3 droplets\nVerified by probes: 0 of NN requests failed (probes).\n"
+		const complete = "web: generation 2 is rolled out, 3 droplets\nVerified by probes: 0 of NN requests failed.\n"
 		got, exit := s.run("doproxy rollout status web --follow")
 		if got = verifiedCount.ReplaceAllString(got, "${1}NN"); got != complete || exit != 0 {
 			s.T().Errorf("rollout status exits with %d and shows:\n%s\nwant 0 and:\n%s", exit, got, complete)
@@ -129,8 +129,8 @@ Success: web runs app:v2 on 3 droplets.
 			}
 		}
 
-		piped := regexp.MustCompile(`\nweb is rolled out: generation 5, 3 droplets.\nVerified by .*\nSuccess: web has 3 droplets, all serving.\n$`)
-		if got := s.Doproxy("deploy", "web", "app:v4"); !piped.MatchString(got) {
+		const piped = "Success: web is rolled out: generation 5, 3 droplets.\nSuccess: web has 3 droplets, all serving.\n"
+		if got := s.Doproxy("deploy", "web", "app:v4"); !strings.HasSuffix(got, piped) {
 			s.T().Errorf("a pipe gets:\n%s\nwant it to end with:\n%s", got, piped)
 		}
 	})

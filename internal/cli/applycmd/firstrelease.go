@@ -20,7 +20,7 @@ func (p *stepPrinter) printFirstRelease(pool string, e *doproxyv1.Evidence) erro
 	p.res.Pool = now
 
 	if e.GetVerdict() == string(inventory.VerdictPassed) {
-		p.s.Print(ready + render.EvidenceText(p.s.Style, e))
+		p.s.Print(render.WithEvidence(p.s.Style, ready, e))
 		return nil
 	}
 	p.s.Print(strings.TrimPrefix(ready, "Success: "))

@@ -187,7 +187,7 @@ func (p *stepPrinter) printRelease(step *doproxyv1.OperationStep, last *doproxyv
 	case p.s.Style.Brief && step.GetSubject() == step.GetPool():
 		p.isWithheld = true
 	default:
-		progress.ShowRolledOut(p.s, r, step.GetSubject() != step.GetPool())
+		progress.ShowRolledOut(p.s, r)
 	}
 }
 
@@ -213,13 +213,9 @@ func (p *stepPrinter) printPool(pool string) error {
 	}
 	switch {
 	case p.isWithheld:
-		progress.ShowRolledOut(p.s, p.rollout, true)
+		progress.ShowRolledOut(p.s, p.rollout)
 	case p.rollout.GetGuard().GetVerdict() != string(inventory.VerdictFailed): // serving errors is no success
-		text := progress.PoolReadyText(now, p.res.GetPool().GetDesired())
-		if p.rollout.GetUpdated() > 0 && p.rollout.GetPhase() == string(inventory.RolloutComplete) { // also if the pool was resized meanwhile
-			text = "Success: " + strings.TrimPrefix(text, "Success: ")
-		}
-		p.s.Print(text)
+		p.s.Print(progress.PoolReadyText(now, p.res.GetPool().GetDesired()))
 	}
 	p.res.Pool = now
 	p.rollout = nil

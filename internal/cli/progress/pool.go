@@ -84,8 +84,8 @@ func rolloutHint(pool string) string {
 	return "resume waiting with `doproxy rollout status " + pool + " --follow`"
 }
 
-// ShowRolledOut prints the result of a complete rollout. isLast is false if PoolReadyText follows.
-func ShowRolledOut(s *session.Session, r *doproxyv1.Rollout, isLast bool) {
+// ShowRolledOut prints the result of a complete rollout.
+func ShowRolledOut(s *session.Session, r *doproxyv1.Rollout) {
 	pool, image := view.RolloutPool(r), ""
 	if warning := render.UnverifiedWarning(r); warning != "" && s.Style.Terminal {
 		s.Warnf("%s: the %s", pool, warning)
@@ -96,7 +96,7 @@ func ShowRolledOut(s *session.Session, r *doproxyv1.Rollout, isLast bool) {
 			image = view.ImageName(p.GetTemplate())
 		}
 	}
-	s.Print(render.RolledOutText(s.Style, r, image, isLast))
+	s.Print(render.RolledOutText(s.Style, r, image))
 }
 
 // warnOfSideEffects reports the containers that a rollout has killed, the workers that keep exiting, and the linked pools that it has not

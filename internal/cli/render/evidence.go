@@ -32,6 +32,14 @@ func EvidenceText(st output.Style, e *doproxyv1.Evidence) string {
 	return text + "\n"
 }
 
+// WithEvidence adds EvidenceText to a result. In a pipe it comes first, because scripts read the result from the last lines.
+func WithEvidence(st output.Style, result string, e *doproxyv1.Evidence) string {
+	if st.Terminal {
+		return result + EvidenceText(st, e)
+	}
+	return EvidenceText(st, e) + result
+}
+
 // Waiting returns a clause that says what the operation waits for and for how long, or "".
 func (v OperationView) Waiting(now time.Time) string {
 	return view.WaitText(v.GetWait(), now)

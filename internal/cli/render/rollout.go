@@ -105,8 +105,8 @@ func unverifiedText(st output.Style, r *doproxyv1.Rollout) string {
 }
 
 // RolledOutText returns the final message for a complete rollout. It names the image, if there is one. The text for a terminal omits
-// UnverifiedWarning, which belongs on standard error. Unless isLast, another result follows, and only that one says "Success".
-func RolledOutText(st output.Style, r *doproxyv1.Rollout, image string, isLast bool) string {
+// UnverifiedWarning, which belongs on standard error.
+func RolledOutText(st output.Style, r *doproxyv1.Rollout, image string) string {
 	r = output.Sanitized(r)
 	if view.IsUntried(r) || r.GetState() == string(release.Replaced) {
 		return output.Wrap(view.RolloutOutcome(r)+".", st.Width, "  ") + "\n"
@@ -117,10 +117,10 @@ func RolledOutText(st output.Style, r *doproxyv1.Rollout, image string, isLast b
 	if image != "" {
 		text = fmt.Sprintf("%s runs %s on %s.", pool, output.Sanitize(image), droplets)
 	}
-	if isLast && r.GetGuard().GetVerdict() != verdictFailed {
+	if r.GetGuard().GetVerdict() != verdictFailed {
 		text = "Success: " + text
 	}
-	text = st.Wrap(text) + "\n" + EvidenceText(st, r.GetEvidence())
+	text = WithEvidence(st, st.Wrap(text)+"\n", r.GetEvidence())
 	if !st.Terminal {
 		text += unverifiedText(st, r)
 	}

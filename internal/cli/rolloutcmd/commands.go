@@ -269,7 +269,7 @@ func finishChange(s *session.Session, flags changeFlags, verb string, done rollo
 		}
 		m := last.GetRollout()
 		out["rollout"] = output.ProtoJSON(m.GetRollout())
-		progress.ShowRolledOut(s, m.GetRollout(), true)
+		progress.ShowRolledOut(s, m.GetRollout())
 	}
 	return s.Show(out, "")
 }

@@ -76,7 +76,8 @@ func (t trial) awaitProbes() (Result, bool) {
 		return Result{}, false
 	}
 	end := max(t.Patience, t.ReadyTime)
-	if !t.HasChecks && !t.Probes.PassedBefore() && t.Probes.Before.Requests+total(t.Probes.Old).Requests == 0 && t.Role == Instead {
+	hasOldSide := t.Role != Instead || t.Probes.Before.Requests+total(t.Probes.Old).Requests > 0
+	if !t.HasChecks && !hasOldSide {
 		end = t.ReadyTime // nothing could blame the change
 	}
 	counts := t.describeProbes(t.probes().since(time.Time{}, t.MaxErrorRate))

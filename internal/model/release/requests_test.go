@@ -159,7 +159,7 @@ var modelRates = []float64{0, 0.2, 10, 1000}
 
 // newWatch returns a watch whose new droplets have just begun to serve.
 func newWatch(start time.Time) *Watch {
-	pool := inventory.Pool{Rollout: &inventory.RolloutPolicy{MaxErrorRate: "25%"}}
+	pool := inventory.Pool{PoolSpec: inventory.PoolSpec{Rollout: &inventory.RolloutPolicy{MaxErrorRate: "25%"}}}
 	return &Watch{since: start, clients: verdict.Begin(start, newKey), series: new(probing.Series), rules: guardRules(&pool)}
 }
 
