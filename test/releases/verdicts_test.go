@@ -77,7 +77,7 @@ func TestCheckThatFailedBefore(t *testing.T) {
 	}{
 		"other settings": {checkedAtHome(checksOrders), rotated(checkedAtHome(checksOrders)), 0, "already failed before"},
 		"a new check":    {checkedAtHome("min: 2"), rotated(checkedAtHome(checksOrders)), 5, "/orders"},
-		"a new image":    {checkedAtHome(checksOrders), strings.Replace(checkedAtHome(checksOrders), "v1", "v2", 1), 5, "/orders"},
+		"a new image":    {checkedAtHome(checksOrders), strings.Replace(checkedAtHome(checksOrders), "v1", "v2", 1), 5, "rollout.checks"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			run(t, tc.before, func(s site) {

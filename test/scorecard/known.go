@@ -48,14 +48,14 @@ var knownUndone = []KnownMistake{
 	},
 	{
 		Mistake: Undone, Kinds: []Kind{Canary}, Situations: []string{"closed for 40 s, then slow for 60 s", "three times slower for a minute"},
-		Reason: "A canary's warm-up is fixed at 30 s.",
+		Reason: "A canary's warm-up is 30 s, unless backend.slow_start extends it.",
 	},
 	{
 		Mistake: Undone, Situations: existingErrors,
-		Reason: "The new side is blamed for errors that the site had before.",
+		Reason: "Errors that the site had before can gather on the new side by chance, and few requests cannot show that.",
 	},
 	{
-		Mistake: Undone, Situations: []string{"shared outage of 40 s"}, Kinds: []Kind{Shift, Backend, RouteMove},
+		Mistake: Undone, Situations: []string{"shared outage of 40 s"}, Kinds: []Kind{Backend, RouteMove},
 		Reason: "Without an old side in service, a change cannot tell that an outage is shared.",
 	},
 	{
@@ -63,20 +63,12 @@ var knownUndone = []KnownMistake{
 		Reason: "Probes of an unused home page fail, and too few clients outweigh them.",
 	},
 	{
-		Mistake: Undone, Situations: []string{"unused home page begins to give 500"}, Kinds: []Kind{Shift}, Rates: []float64{1},
-		Reason: "Failing probes can roll a shift back before its first clients count.",
+		Mistake: Undone, Situations: []string{"unused home page always gives 500"}, Kinds: []Kind{FirstRelease}, Rates: quiet,
+		Reason: "Without a declared check or clients, failing probes leave a first release unverified.",
 	},
 	{
 		Mistake: Undone, Situations: []string{"unused home page begins to give 500"}, Kinds: []Kind{RouteMove},
 		Reason: "Only probes judge a route move, so an unused page that fails blocks it.",
-	},
-	{
-		Mistake: Undone, Situations: []string{"exits for its first 15 s"},
-		Reason: "A release fails 10 s after its first exit, although no client is at risk.",
-	},
-	{
-		Mistake: Undone, Situations: []string{"long polls fall silent"}, Rates: quiet,
-		Reason: "Long polls that their clients renew count as hung requests.",
 	},
 	{
 		Mistake: Undone, Situations: []string{"worker moves to short polls"},
@@ -93,21 +85,24 @@ var knownUndone = []KnownMistake{
 
 var knownKept = []KnownMistake{
 	{
-		Mistake: Kept, Kinds: []Kind{FirstRelease},
-		Situations: slices.Concat([]string{"all 500", "all hang"}, clientErrors, brokenAPIs, brokenRedirects, partialErrors),
-		Reason:     "Nothing judges the responses of a first release, even with --require-verified.",
+		Mistake: Kept, Kinds: []Kind{FirstRelease}, Situations: slices.Concat(brokenAPIs, brokenRedirects, partialErrors),
+		Reason: "A first release passes within seconds if its first probes and clients succeed.",
 	},
 	{
 		Mistake: Kept, Situations: clientErrors,
 		Reason: "A 4xx response counts as a success.",
 	},
 	{
-		Mistake: Kept, Situations: brokenRedirects, Kinds: []Kind{Deploy, Canary, Shift}, Rates: []float64{0.1, 1, 10},
-		Reason: "The redirects that clients get count as successes, and outweigh the probes that follow them and fail.",
+		Mistake: Kept, Situations: partialErrors, Rates: quiet,
+		Reason: "A few probes and clients cannot measure a share of errors.",
 	},
 	{
-		Mistake: Kept, Situations: partialErrors,
-		Reason: "The guard rolls back from 60% of errors, and a few probes cannot measure a smaller share.",
+		Mistake: Kept, Situations: partialErrors, Kinds: []Kind{RouteMove},
+		Reason: "One good probe moves a route.",
+	},
+	{
+		Mistake: Kept, Situations: []string{"15% give 500"}, Kinds: onlyDeploy,
+		Reason: "It is below max_error_rate.",
 	},
 	{
 		Mistake: Kept, Situations: brokenAPIs, Rates: quiet,
@@ -118,16 +113,8 @@ var knownKept = []KnownMistake{
 		Reason: "Clients' failures undo neither a route move nor a backend change on one node.",
 	},
 	{
-		Mistake: Kept, Situations: []string{"API gives 500, five requests in six"}, Kinds: onlyDeploy, Rates: []float64{1},
-		Reason: "One good interval ends the streak of failures that the guard needs.",
-	},
-	{
-		Mistake: Kept, Situations: []string{"all 500 over an old side that fails 20%"}, Kinds: []Kind{Shift}, Rates: quiet,
-		Reason: "A failed probe of the old side excuses a new side that fails every probe.",
-	},
-	{
 		Mistake: Kept, Situations: []string{"leaks connections"},
-		Reason: "The release fails only after the old droplets have stopped, and kept droplets are no way back.",
+		Reason: "The release fails only after its rollout has completed.",
 	},
 }
 
@@ -137,19 +124,15 @@ var knownPages = []KnownMistake{
 		Reason: "A 5xx response counts as a failure even if its client expects it.",
 	},
 	{
-		Mistake: FalsePage, Situations: []string{"long polls fall silent"}, Rates: quiet,
-		Reason: "Long polls that their clients renew count as hung requests.",
+		Mistake: FalsePage, Situations: []string{"slow reports at three paths, some cancelled"},
+		Reason: "Abandoned requests at three paths count as a hang, unless their paths have a timeout.",
 	},
 	{
 		Mistake: MissedPage, Situations: append([]string{"redirect loop over two pages"}, clientErrors...),
 		Reason: "Redirects and 4xx responses never page.",
 	},
 	{
-		Mistake: MissedPage, Situations: []string{"pool hangs, clients request events"},
-		Reason: "Abandoned requests are taken for long polls because of a word in their path.",
-	},
-	{
-		Mistake: MissedPage, Situations: []string{"API hangs, clients leave after 5 s"}, Kinds: []Kind{RouteMove},
-		Reason: "Abandoned requests count only in a pool that has responded to them before.",
+		Mistake: MissedPage, Situations: []string{"API hangs, clients leave after 5 s"}, Kinds: []Kind{Deploy, RouteMove},
+		Reason: "A hang at one path only warns while the probe passes.",
 	},
 }

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
@@ -20,6 +21,9 @@ const (
 
 // Servers are the applications of one run. They work in simulated and in real time.
 type Servers struct {
+	// isSettingUp means that the old release is still being created. Its probes are not those of the change.
+	isSettingUp atomic.Bool
+
 	run Run
 	ctx context.Context // ends the work that clients have left behind
 
@@ -129,10 +133,11 @@ type allowance struct {
 
 func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	isProbe := strings.HasPrefix(r.UserAgent(), probeAgent)
-	if isProbe {
+	isOfSetup := s.all.isSettingUp.Load()
+	if isProbe && !isOfSetup {
 		defer s.all.beginProbe(s.droplet)()
 	}
-	isFree := isProbe && s.all.run.areProbesFree
+	isFree := isProbe && (s.all.run.areProbesFree || isOfSetup)
 
 	rule := s.chooseResponse(r, isFree)
 	if rule.Resets {

@@ -125,7 +125,9 @@ func (s *site) prepare() {
 	}
 
 	// The exit code says nothing about the change, and a site that is already broken may make it 4.
+	s.servers.isSettingUp.Store(true)
 	s.doproxy(s.applying("pools:\n" + s.run.poolsBefore())...)
+	s.servers.isSettingUp.Store(false)
 	if s.State().Pools.Get("shop") == nil {
 		s.T().Fatalf("the pool file was rejected:\n%s", s.run.poolsBefore())
 	}

@@ -11,7 +11,9 @@ const (
 	// minFailures and minIntervals keep one burst from being a verdict.
 	minFailures  = 5
 	minIntervals = 4
-	// Failures below grossRatio must also go on for minFailureTime, because one droplet of two may be down for a while.
+	// Failures below grossRatio and below grossFactor times the limit must also go on for minFailureTime, because one droplet of two may
+	// be down for a while.
+	grossFactor    = 3
 	grossRatio     = 0.6
 	minFailureTime = 40 * time.Second
 	// minRequests is how many requests say anything about a side, and manyRequests how many make guessed probes irrelevant.
@@ -82,7 +84,7 @@ func (r responses) findWorse(now time.Time, limit, margin float64) (comparison, 
 	}
 	for _, start := range []time.Time{{}, now.Add(-RecentSpan)} {
 		c := r.since(start, limit)
-		if c.keepsFailing() && aboveLimit(c.latest, limit) > margin && r.blames(c) {
+		if c.keepsFailing(limit) && aboveLimit(c.latest, limit) > margin && r.blames(c) {
 			return c, true
 		}
 	}
@@ -95,8 +97,9 @@ func (c comparison) isRepeated() bool {
 }
 
 // keepsFailing reports whether they have gone on for long enough to undo a change.
-func (c comparison) keepsFailing() bool {
-	return c.isRepeated() && (c.latest.Ratio() >= grossRatio || c.lasted >= minFailureTime)
+func (c comparison) keepsFailing(limit float64) bool {
+	isGross := c.latest.Ratio() >= min(grossRatio, grossFactor*limit)
+	return c.isRepeated() && (isGross || c.lasted >= minFailureTime)
 }
 
 // findMoreFailures returns all requests, and whether the new side is to blame for noticeably more failures, however far below the limit.

@@ -26,7 +26,7 @@ func (t trial) weighFailures() Result {
 	}
 
 	if t.areClientsDown() {
-		if t.IsRepair || !isSimilar(t.Before.Clients.Ratio(), t.recentClients().Ratio()) {
+		if t.IsRepair || t.failsMoreThanBefore() {
 			return byClients(Down, t.recentClients())
 		}
 		return byClients(AsBefore, t.recentClients())
@@ -54,6 +54,14 @@ func (t trial) weighFailures() Result {
 		byProbes.Failing = AsBefore
 	}
 	return byProbes
+}
+
+// failsMoreThanBefore reports whether the new side's recent failures exceed those from before the change by more than chance.
+func (t trial) failsMoreThanBefore() bool {
+	before := t.Before.Clients
+	recent := t.recentClients()
+	isClear := before.Failures == 0 || above(recent, before) >= clearOfOld
+	return isClear && !isSimilar(before.Ratio(), recent.Ratio())
 }
 
 // judgeLastProbes returns Bad if most of the new side's last probes failed, however long ago they were sent.

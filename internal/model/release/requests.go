@@ -96,7 +96,7 @@ func (w *Watch) decisionOf(r judge.Result) Decision {
 	d := Decision{Message: r.Message, AreOldBroken: r.IsOldBroken, AreNewWorse: r.Failing == judge.Worse || r.Failing == judge.Down}
 	switch r.Verdict {
 	case judge.Bad:
-		return Decision{Verdict: Bad, Reason: reason, Message: r.Message + w.startupHint(), Log: w.log}
+		return Decision{Verdict: Bad, Reason: reason, Message: r.Message + w.hint(r.Basis), Log: w.log}
 	case judge.Outage:
 		return Decision{Verdict: Outage, Reason: reason, Message: "the old droplets fail too: " + r.Message, Log: w.log}
 	case judge.Pending:
@@ -109,6 +109,14 @@ func (w *Watch) decisionOf(r judge.Result) Decision {
 	}
 	d.Guard = RecordOf(r)
 	return d
+}
+
+// hint returns what to add to a rejection, or "".
+func (w *Watch) hint(basis inventory.Basis) string {
+	if basis == inventory.BasisChecks && w.probes.Before.Failures > 0 && !w.probes.PassedBefore() {
+		return "; the old droplets fail a check too, so correct rollout.checks if it is wrong"
+	}
+	return w.startupHint()
 }
 
 // isAnyNewUp reports whether one of the new droplets is in service and passes its health check.

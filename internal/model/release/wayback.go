@@ -39,6 +39,7 @@ func (w *Watch) judgeAgainstBefore(now time.Time) judge.Result {
 	evidence := w.evidence()
 	evidence.Old = judge.Side{}
 	evidence.Probes = probing.Evidence{}
+	evidence.New.Abandoned = 0 // they would add up on any site with long polls; the judge compares their share instead
 	evidence.Before.Abandoned = w.clients.Stable.Abandoned
 	evidence.Before.Clients = evidence.Before.Clients.Add(verdict.Count(w.clients.Stable))
 	evidence.Before.Clients.Requests += evidence.Before.Abandoned
