@@ -25,7 +25,7 @@ func (s site) wantWithout(output, part string) {
 }
 
 func TestRollbackSkipsReleaseThatFailedRequests(t *testing.T) {
-	run(t, shop("min: 2"), func(s site) {
+	run(t, shop("min: 2, rollout: {max_error_rate: 60%}"), func(s site) {
 		defer s.StartClients("shop").Stop()
 		s.deployFailing("v2", "v3")
 
@@ -36,7 +36,7 @@ func TestRollbackSkipsReleaseThatFailedRequests(t *testing.T) {
 }
 
 func TestAdviceSkipsReleaseThatFailedRequests(t *testing.T) {
-	run(t, shop("min: 2"), func(s site) {
+	run(t, shop("min: 2, rollout: {max_error_rate: 60%}"), func(s site) {
 		defer s.StartClients("shop").Stop()
 		s.deployFailing("v2", "v3")
 

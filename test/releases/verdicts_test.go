@@ -128,3 +128,12 @@ func TestKeptDropletsAreAWayBack(t *testing.T) {
 		})
 	}
 }
+
+func TestPoolWithItsOwnHostIsProbedAtTheRouteThatItTakes(t *testing.T) {
+	run(t, shop("min: 1"), func(s site) {
+		s.script("next", "v2", dosim.Behaviour{HangsAt: "/orders"})
+		s.expect(4, "apply -f "+s.file("pools:\n- {name: next, min: 1, template: {tags: [is-next], container: {image: 'shop:v2', port: 8080}}, "+
+			"backend: {hosts: [next.test], routes: [{host: shop.test, path: /orders}], health_path: /health}}\n"), "shop.test/orders")
+		s.wantOrdersAt("shop")
+	})
+}

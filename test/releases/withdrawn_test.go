@@ -81,6 +81,7 @@ func TestWithdrawnSecretIsNamedWhereRollbackIsOffered(t *testing.T) {
 
 		s.script("shop", "v3", crashes)
 		s.expect(4, "deploy shop shop:v3 --secrets-file "+s.file("DB=third"), warning)
+		time.Sleep(10 * time.Second) // the leader reports the failure after it has stored it
 		s.expect(0, "status", warning)
 	})
 }

@@ -47,7 +47,7 @@ func TestShiftIsJudged(t *testing.T) {
 			Find(Plain), 1, 0, true,
 			`(?s)waiting up to \S+.* for pool next to serve for 2m.*Verified by clients: 0 of \d+ requests failed`,
 		},
-		"no clients": {Find(Plain), 0, 0, true, `unverified: it got too few requests, and 0 of \d+ requests failed \(probes\)`},
+		"no clients": {Find(Plain), 0, 0, true, `unverified: it got too few requests, and only probes were judged: 0 of \d+`},
 		"as many errors before": {
 			Find("one path always gives 500"), 10, 0, true, `unverified: \d+ of \d+ requests failed`,
 		},
@@ -57,7 +57,7 @@ func TestShiftIsJudged(t *testing.T) {
 			&Situation{Shared: outage(time.Hour), Rollout: "canary: {deadline: 3m}"}, 1, 1, true, `end of an outage.*\n.*not rolled back: pool next still fails after 3m`,
 		},
 		"outage that only the previous pool survives": {
-			&Situation{Shared: outage(48 * time.Second), New: with(Rule{Path: "/items", Status: 500})}, 10, 1, false,
+			&Situation{Shared: outage(48 * time.Second), New: with(Rule{Status: 500, Share: 0.12})}, 10, 1, false,
 			`(?s)for the end of an outage.*rolled back: \d+ of \d+ requests failed in pool next`,
 		},
 		"check passes": {&Situation{script: shiftWithCheck}, 0, 0, true, `Verified: the declared checks passed`},

@@ -220,7 +220,16 @@ func withMovingHosts(p *inventory.Pool) *inventory.Pool {
 	}
 
 	narrowed := *p
-	narrowed.Backend.Hosts = prefer(p.Backend.Hosts, func(host string) bool { return isMoving[inventory.CanonicalHost(host)] })
+	isMovingHost := func(host string) bool { return isMoving[inventory.CanonicalHost(host)] }
+	narrowed.Backend.Hosts = prefer(p.Backend.Hosts, isMovingHost)
+
+	staysAway := func(r inventory.Route) bool { return r.Host == "" || !isMovingHost(r.Host) }
+	routes := slices.DeleteFunc(slices.Clone(p.Backend.Routes), staysAway)
+	if len(routes) > 0 && !slices.ContainsFunc(p.Backend.Hosts, isMovingHost) { // its own hosts are not what moves
+		narrowed.Backend.Hosts = nil
+		narrowed.Backend.Paths = nil
+		narrowed.Backend.Routes = routes
+	}
 	return &narrowed
 }
 

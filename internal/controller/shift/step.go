@@ -93,7 +93,7 @@ func recordOf(result judge.Result) *inventory.GuardResult {
 	isGuessed := result.Basis == inventory.BasisProbes || result.Basis == inventory.BasisClientErrors
 	if result.Verdict == judge.Verified && isGuessed {
 		result.Verdict = judge.Unverified
-		result.Message = "it got too few requests, and " + result.Message
+		result.Message = "it got too few requests, and only probes were judged: " + result.Message
 	}
 	return release.RecordOf(result)
 }

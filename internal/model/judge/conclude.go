@@ -97,10 +97,14 @@ func (t trial) weighSuccesses() Result {
 	switch {
 	case t.isFailureHidden(), t.HasChecks && t.Probes.Failure != nil && !doProbesPass:
 		return Result{Basis: t.probeBasis(), Message: fmt.Sprintf("probes failed (%s)", t.Probes.Failure)}
-	case t.hasMoreOpen() && t.New.Open+t.New.Abandoned > 1:
+	case t.mayStillHang():
 		return Result{Basis: inventory.BasisClients, Message: "many of its requests have had no response yet"}
 	case t.HasChecks && doProbesPass:
-		return Result{Verdict: Verified, Basis: inventory.BasisChecks, Message: "the declared checks passed" + describeBeside(clients)}
+		message := fmt.Sprintf("the declared checks passed in %d of %d probes", probes.Requests-probes.Failures, probes.Requests)
+		return Result{Verdict: Verified, Basis: inventory.BasisChecks, Message: message + describeBeside(clients)}
+	case doClientsPass && t.Probes.IsClientErrorNew:
+		caveat := fmt.Sprintf("; probes now get a client error (%s), which counts as no failure: set rollout.checks", t.Probes.ClientError)
+		return Result{Verdict: Verified, Basis: inventory.BasisClients, Message: ofClients + caveat}
 	case doClientsPass:
 		return Result{Verdict: Verified, Basis: inventory.BasisClients, Message: ofClients}
 	case doProbesPass && clients.Failures > 1:
@@ -117,6 +121,13 @@ func (t trial) weighSuccesses() Result {
 		return Result{Message: "it got too few requests"}
 	}
 	return Result{Message: "it got too few requests, and could not be probed"}
+}
+
+// mayStillHang reports whether the new side has far more unanswered requests than is usual, which time has not shown to be harmless.
+func (t trial) mayStillHang() bool {
+	isUnusual := t.New.Open+t.New.Abandoned > max(1, 2*t.Before.Open)
+	wouldHaveTimedOut := t.hasPassed(t.HangTime) && t.worstCase().Ratio() < grossRatio
+	return t.hasMoreOpen() && isUnusual && !wouldHaveTimedOut
 }
 
 // doProbesPass reports whether the new side passed its last probe, and most of those before.

@@ -158,8 +158,21 @@ func (t trial) mayProbesReject() bool {
 	latest := total(t.New.Clients)
 	failed := latest.Failures + t.New.Open
 	doClientsAgree := failed >= minRequests && latest.Requests-latest.Failures <= failed
-	hasClients := latest.Requests+total(t.Old.Clients).Requests+t.Before.Clients.Requests > 0
-	return doClientsAgree || !hasClients
+	return doClientsAgree || !t.doClientsKeepComing()
+}
+
+// doClientsKeepComing reports whether the site has had several clients, and one within maxClientGap. Otherwise a wait may be in vain.
+func (t trial) doClientsKeepComing() bool {
+	const maxClientGap = time.Minute
+
+	if t.Before.Clients.Requests > 0 && !t.hasPassed(maxClientGap) {
+		return true
+	}
+	if total(t.New.Clients).Requests+total(t.Old.Clients).Requests <= 1 {
+		return false
+	}
+	start := t.now.Add(-maxClientGap)
+	return t.New.Clients.Since(start).Requests+t.Old.Clients.Since(start).Requests > 0
 }
 
 // doClientsOutweighProbes reports whether enough clients get good responses to make a guessed probe irrelevant.
@@ -168,7 +181,7 @@ func (t trial) doClientsOutweighProbes() bool {
 		return false
 	}
 	needed := int64(manyRequests)
-	if t.hasPassed(t.Patience) {
+	if t.hasPassed(t.Patience) || !t.doClientsKeepComing() {
 		needed = minRequests
 	}
 	latest := lately(t.New.Clients, needed)

@@ -93,6 +93,7 @@ func TestVerdicts(t *testing.T) {
 		"no client reaches it":  {change{Evidence: Evidence{Old: works, Probes: passing}}, Pending},
 		"only probes fail":      {change{Evidence: Evidence{Probes: failing}}, Bad},
 		"clients may disagree":  {change{Evidence: Evidence{Old: works, Probes: failing}}, Pending},
+		"clients have stopped":  {change{Evidence: Evidence{Old: works, Probes: failing}, age: 3 * time.Minute}, Bad},
 		"clients disagree":      {change{Evidence: Evidence{New: works, Old: works, Probes: failing}}, Verified},
 		"a redirect loop":       {change{Evidence: Evidence{New: works, Old: works, Probes: looping}}, Bad},
 		"probes always failed":  {change{Evidence: Evidence{Probes: alwaysFailing}}, Unverified},
@@ -109,6 +110,8 @@ func TestVerdicts(t *testing.T) {
 func TestResultNamesItsBasis(t *testing.T) {
 	notFound := passing
 	notFound.ClientError = verdict.ClientError(404)
+	newlyNotFound := notFound
+	newlyNotFound.IsClientErrorNew = true
 	brokenAPI := fails
 	brokenAPI.FailingPaths = []string{"/api/orders"}
 
@@ -121,6 +124,7 @@ func TestResultNamesItsBasis(t *testing.T) {
 		"clients":       {change{Evidence: Evidence{New: works, Probes: passing}}, inventory.BasisClients, "0 of 300"},
 		"probes":        {change{Evidence: Evidence{Probes: passing}}, inventory.BasisProbes, "0 of 9"},
 		"client errors": {change{Evidence: Evidence{Probes: notFound}}, inventory.BasisClientErrors, "rollout.checks"},
+		"a new 404":     {change{Evidence: Evidence{New: works, Probes: newlyNotFound}}, inventory.BasisClients, "status 404"},
 		"failing paths": {change{Evidence: Evidence{New: brokenAPI, Old: works}}, inventory.BasisClients, "/api/orders"},
 	} {
 		got := tc.judge()

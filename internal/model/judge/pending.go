@@ -21,7 +21,8 @@ func (t trial) awaitSample() (Result, bool) {
 	if result, matches := t.awaitBreakdown(); matches {
 		return result, true
 	}
-	if t.isOldBroken() || t.isOldWorseForClients() { // any wait would cost requests
+	mayShareOutage := t.Probes.PassedBefore() && t.areProbesInDoubt() && lately(t.Probes.New, 1).Failures > 0
+	if t.isOldWorseForClients() || (t.isOldBroken() && !mayShareOutage) { // any wait would cost requests
 		return Result{}, false
 	}
 	for _, wait := range []func() (Result, bool){t.awaitRequests, t.awaitProbes, t.awaitResponses, t.awaitFirstClient} {

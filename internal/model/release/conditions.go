@@ -87,10 +87,17 @@ func failureFix(st *inventory.State, p *inventory.Pool, r *inventory.Rollout) st
 	if IsRollback(st, r) && p.Template.Source() == "" {
 		return ReturnAdvice(st, r) + ", " + retry
 	}
-	if hasNoWayBack(st, r) {
+	if hasNoWayBack(st, r) || hasSourceNoWayBack(st, p) {
 		return "apply a fixed template, " + retry
 	}
 	return fmt.Sprintf("apply a fixed template, roll back with `doproxy rollback %s`%s, %s", ownerOfFailure(st, p), UndoCaveat(st, r), retry)
+}
+
+// hasSourceNoWayBack reports whether only its source could roll a linked pool back, and no earlier release of the source has served.
+func hasSourceNoWayBack(st *inventory.State, p *inventory.Pool) bool {
+	owner := ownerOfFailure(st, p)
+	r := st.Rollouts.Get(owner)
+	return owner != p.Name && r != nil && hasNoWayBack(st, r)
 }
 
 // SiteDownMessage describes a rollout that EndedInOutage.

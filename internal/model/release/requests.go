@@ -57,7 +57,10 @@ func (m *machine) judgeRequests() Decision {
 	evidence := w.evidence()
 	rules := w.rules
 	rules.IsRepair = m.isRollingBack() || m.redeploysStable()
-	if rules.IsRepair || !m.isAnyOldUp() {
+	if rules.IsRepair {
+		rules.FirstClientTime = 0
+	}
+	if m.isRollingBack() || !m.isAnyOldUp() {
 		rules.Role = judge.Reported
 	}
 	result := judge.Change(evidence, rules, m.Now)
@@ -71,7 +74,7 @@ func (m *machine) judgeRequests() Decision {
 	outage := m.Rollout.Outage
 	isInOutage := outage != nil && Reason(outage.Reason) != Unhealthy
 	isUninformed := !m.hasPassed(m.informedAt()) || evidence.IsProbing
-	mayStillFail := decision.Verdict == Pending && w.isFailing()
+	mayStillFail := w.isFailing() && (decision.Verdict == Pending || decision.AreOldBroken)
 	mayBlame := !m.IsFrozen && m.isAnyNewUp() // judgeHealth decides about droplets that are down
 	switch {
 	case decision.isFailing() && !mayBlame:
