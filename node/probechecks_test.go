@@ -104,32 +104,36 @@ func TestChecksThatTakeLong(t *testing.T) {
 			failed: []string{"/d"}, limit: verdict.MaxProbeTime,
 		},
 	} {
+		if test.site.backend.Timeout == 0 {
+			test.site.backend.Timeout = inventory.Duration(timeout)
+		}
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				if test.site.backend.Timeout == 0 {
-					test.site.backend.Timeout = inventory.Duration(timeout)
-				}
 				began := time.Now()
 				_, failure := test.site.probe(t)
 				if took := time.Since(began) - test.site.delay; took >= test.limit {
 					t.Errorf("the probe took %s, want less than %s", took, test.limit)
 				}
-
-				var paths []string
-				failed, _ := errors.AsType[verdict.FailedChecks](failure)
-				for _, check := range failed {
-					paths = append(paths, check.Path)
-				}
-				if diff := gocmp.Diff(test.failed, paths); diff != "" {
-					t.Errorf("failed checks of %v (-want +got):\n%s", failure, diff)
-				}
-				if got := errors.Is(failure, verdict.ErrStalled); got != test.isStalled {
-					t.Errorf("%v is ErrStalled: got %t, want %t", failure, got, test.isStalled)
-				}
-				if _, isClientError := errors.AsType[verdict.ClientError](failure); isClientError {
-					t.Errorf("got %v, want no ClientError", failure)
-				}
+				checkFailedPaths(t, failure, test.failed, test.isStalled)
 			})
 		})
+	}
+}
+
+func checkFailedPaths(t *testing.T, failure error, want []string, isStalled bool) {
+	t.Helper()
+	var paths []string
+	failed, _ := errors.AsType[verdict.FailedChecks](failure)
+	for _, check := range failed {
+		paths = append(paths, check.Path)
+	}
+	if diff := gocmp.Diff(want, paths); diff != "" {
+		t.Errorf("failed checks of %v (-want +got):\n%s", failure, diff)
+	}
+	if got := errors.Is(failure, verdict.ErrStalled); got != isStalled {
+		t.Errorf("%v is ErrStalled: got %t, want %t", failure, got, isStalled)
+	}
+	if _, isClientError := errors.AsType[verdict.ClientError](failure); isClientError {
+		t.Errorf("got %v, want no ClientError", failure)
 	}
 }

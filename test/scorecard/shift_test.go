@@ -57,7 +57,7 @@ func TestShiftIsJudged(t *testing.T) {
 			&Situation{Shared: outage(time.Hour), Rollout: "canary: {deadline: 3m}"}, 1, 1, true, `end of an outage.*\n.*not rolled back: pool next still fails after 3m`,
 		},
 		"outage that only the previous pool survives": {
-			&Situation{Shared: outage(48 * time.Second), New: with(Rule{Status: 500, Share: 0.12})}, 10, 1, false,
+			&Situation{Shared: outage(48 * time.Second), New: with(Rule{Path: "/items", Status: 500, From: 80 * time.Second})}, 10, 1, false,
 			`(?s)for the end of an outage.*rolled back: \d+ of \d+ requests failed in pool next`,
 		},
 		"check passes": {&Situation{script: shiftWithCheck}, 0, 0, true, `Verified: the declared checks passed`},

@@ -54,26 +54,10 @@ func (m *machine) judgeRequests() Decision {
 		return Decision{}
 	}
 
-	evidence := w.evidence()
-	rules := w.rules
-	rules.IsRepair = m.isRollingBack() || m.redeploysStable()
-	if rules.IsRepair {
-		rules.FirstClientTime = 0
-	}
-	if m.isRollingBack() || !m.isAnyOldUp() {
-		rules.Role = judge.Reported
-	}
-	result := judge.Change(evidence, rules, m.Now)
-	decision := w.decisionOf(result)
-	if rules.Role == judge.Reported && !rules.IsRepair && !m.IsFrozen {
-		if withKept, doesDiffer := m.judgeWayBack(result); doesDiffer {
-			decision = withKept
-		}
-	}
-
+	decision := m.judgeServing()
 	outage := m.Rollout.Outage
 	isInOutage := outage != nil && Reason(outage.Reason) != Unhealthy
-	isUninformed := !m.hasPassed(m.informedAt()) || evidence.IsProbing
+	isUninformed := !m.hasPassed(m.informedAt()) || w.evidence().IsProbing
 	mayStillFail := w.isFailing() && (decision.Verdict == Pending || decision.AreOldBroken)
 	mayBlame := !m.IsFrozen && m.isAnyNewUp() // judgeHealth decides about droplets that are down
 	switch {
@@ -87,6 +71,26 @@ func (m *machine) judgeRequests() Decision {
 		return Decision{Verdict: Pending}
 	}
 	return decision
+}
+
+// judgeServing asks the judge about new droplets that serve. Without an old droplet beside them, only kept ones are a way back.
+func (m *machine) judgeServing() Decision {
+	rules := m.Watch.rules
+	rules.IsRepair = m.isRollingBack() || m.redeploysStable()
+	if rules.IsRepair {
+		rules.FirstClientTime = 0
+	}
+	if m.isRollingBack() || !m.isAnyOldUp() {
+		rules.Role = judge.Reported
+	}
+	result := judge.Change(m.Watch.evidence(), rules, m.Now)
+
+	if rules.Role == judge.Reported && !rules.IsRepair && !m.IsFrozen {
+		if withKept, doesDiffer := m.judgeWayBack(result); doesDiffer {
+			return withKept
+		}
+	}
+	return m.Watch.decisionOf(result)
 }
 
 // decisionOf translates a result of the judge.

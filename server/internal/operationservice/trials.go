@@ -49,16 +49,23 @@ func withTrialEvidence(pool string, inner operation) operation {
 		if pendingAt == 0 || m.GetState() != pb.Operation_STATE_SUCCEEDED {
 			return m, next, nil
 		}
-
-		for _, e := range st.Events {
-			isResult := (e.Type == catalog.BackendConfirmed || e.Type == catalog.RouteMoved) && e.Parameters[catalog.ParameterVerdict] != ""
-			if isResult && e.Pool == pool && e.Mod > pendingAt {
-				m.Evidence = []*pb.Evidence{{
-					Pool: pool, Verdict: e.Parameters[catalog.ParameterVerdict], Basis: e.Parameters[catalog.ParameterBasis],
-					Message: e.Parameters[catalog.ParameterEvidence],
-				}}
-			}
+		if evidence := trialEvidence(st, pool, pendingAt); evidence != nil {
+			m.Evidence = []*pb.Evidence{evidence}
 		}
 		return m, next, nil
 	}
+}
+
+// trialEvidence returns the last result of a pool's backend change or route move after a revision, or nil.
+func trialEvidence(st *inventory.State, pool string, after inventory.Revision) (last *pb.Evidence) {
+	for _, e := range st.Events {
+		isResult := (e.Type == catalog.BackendConfirmed || e.Type == catalog.RouteMoved) && e.Parameters[catalog.ParameterVerdict] != ""
+		if isResult && e.Pool == pool && e.Mod > after {
+			last = &pb.Evidence{
+				Pool: pool, Verdict: e.Parameters[catalog.ParameterVerdict], Basis: e.Parameters[catalog.ParameterBasis],
+				Message: e.Parameters[catalog.ParameterEvidence],
+			}
+		}
+	}
+	return last
 }

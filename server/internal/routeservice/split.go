@@ -137,6 +137,13 @@ func requestedShift(
 	if req.GetForce() || maps.Equal(goal, next.Previous) {
 		return next, nil
 	}
+	next.Before = before
+	return withSteps(st, p, req, next), nil
+}
+
+// withSteps completes a shift that has only its final and its previous weights.
+func withSteps(st *inventory.State, p *inventory.Pool, req *pb.ShiftTrafficRequest, next *inventory.Shift) *inventory.Shift {
+	goal := next.Weights
 	for _, step := range req.GetSteps() {
 		if int(step) > next.Previous[req.GetTarget()] && step < req.GetWeight() {
 			next.Steps = append(next.Steps, withWeight(p, req.GetTarget(), int(step)))
@@ -144,7 +151,6 @@ func requestedShift(
 	}
 	next.Steps = append(next.Steps, goal)
 	next.Weights = next.Steps[0]
-	next.Before = before
 	gain := func(pool string) int { return goal[pool] - next.Previous[pool] }
 	next.Candidate = slices.MaxFunc(p.SplitPools(), func(a, b string) int { return gain(a) - gain(b) })
 	policy := &inventory.RolloutPolicy{Canary: new(inventory.Canary)}
@@ -152,7 +158,7 @@ func requestedShift(
 		policy = c.Rollout
 	}
 	next.Policy = *policy.WithDefaults().Canary
-	return next, nil
+	return next
 }
 
 func checkShift(p *inventory.Pool, req *pb.ShiftTrafficRequest) error {
