@@ -95,7 +95,7 @@ func (t trial) areProbesInDoubt() bool {
 		return true
 	}
 	failedBefore := t.Probes.Before.Requests > 0 && !t.Probes.PassedBefore()
-	if failedBefore && lately(t.Probes.Old, 1).Requests == lately(t.Probes.Old, 1).Failures {
+	if old := total(t.Probes.Old).Add(t.Probes.Before); failedBefore && old.Requests == old.Failures {
 		return false
 	}
 	return t.probes().mayBeWorse(t.now, t.MaxErrorRate)
