@@ -50,7 +50,7 @@ type Prober struct {
 // It follows a few redirects, one after the other and always on the same droplet: only to the host that it requested or one that the pool
 // lists by name, and only if HAProxy would forward that URL to the pool. A redirect that it does not follow is a success.
 //
-// If the pool has rollout.checks, it requests those instead, one after the other, and its failure is a verdict.FailedChecks.
+// If the pool has rollout.checks, it requests those instead, one after the other, and its failure is a verdict.ChecksError.
 func (p Prober) Probe(ctx context.Context, state *inventory.State, d *inventory.Droplet) (isKnown bool, failure error) {
 	pool := state.Pools.Get(d.Pool)
 	if pool == nil || pool.Backend.TCPPort != 0 || pool.Backend.Maintenance != nil && pool.Backend.Maintenance.Enabled {

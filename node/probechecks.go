@@ -33,7 +33,7 @@ type checkVisit struct {
 // runChecks is Probe for a pool with declared checks. A check that lacks time only because an earlier one timed out is not reported.
 func (p Prober) runChecks(ctx context.Context, state *inventory.State, pool *inventory.Pool, address netip.AddrPort, b *haproxy.Backend,
 ) (isKnown bool, failure error) {
-	var failed verdict.FailedChecks
+	var failed verdict.ChecksError
 	deadline := time.Now().Add(maxChecksTime)
 	hasTimedOut := false
 	for _, check := range pool.RolloutChecks() {

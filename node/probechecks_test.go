@@ -123,7 +123,7 @@ func TestChecksThatTakeLong(t *testing.T) {
 func checkFailedPaths(t *testing.T, failure error, want []string, isStalled bool) {
 	t.Helper()
 	var paths []string
-	failed, _ := errors.AsType[verdict.FailedChecks](failure)
+	failed, _ := errors.AsType[verdict.ChecksError](failure)
 	for _, check := range failed {
 		paths = append(paths, check.Path)
 	}

@@ -95,7 +95,7 @@ func loopError(status int, from, to *url.URL) error {
 	if to.Scheme == "https" {
 		text += ": does the application trust X-Forwarded-Proto?"
 	}
-	return verdict.RedirectLoop(text)
+	return verdict.RedirectLoopError(text)
 }
 
 // isOnSite reports whether a normalized URL leads to the load balancers, with the host that was requested first or one that is listed by

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/doproxy/doproxy/test/agenttest"
 	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/test/agenttest"
 )
 
 // rolloutFile returns the flag for a file of the pool shop with some keys of rollout.

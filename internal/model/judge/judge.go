@@ -190,7 +190,7 @@ func (t trial) doClientsOutweighProbes() bool {
 
 // isFailureHidden reports whether the last probe failed in a way that the clients' counts show as a success.
 func (t trial) isFailureHidden() bool {
-	_, isLoop := errors.AsType[verdict.RedirectLoop](t.Probes.Failure)
+	_, isLoop := errors.AsType[verdict.RedirectLoopError](t.Probes.Failure)
 	isHidden := isLoop || errors.Is(t.Probes.Failure, verdict.ErrStalled)
 	return isHidden && lately(t.Probes.New, 1).Failures > 0
 }

@@ -64,7 +64,7 @@ var (
 func TestVerdicts(t *testing.T) {
 	halfBefore := Before{Clients: counts(100, 45)}
 	looping := failing
-	looping.Failure = verdict.RedirectLoop("a redirect loop")
+	looping.Failure = verdict.RedirectLoopError("a redirect loop")
 	alwaysFailing := probing.Evidence{Before: counts(5, 5), New: failing.New, Old: failing.New, Failure: failing.Failure}
 
 	for name, tc := range map[string]struct {

@@ -80,7 +80,7 @@ func (s *Series) Evidence(results []Result, isEnforced func(path string) bool) E
 
 // Excuse returns a result without the declared checks that do not count: see Evidence.
 func (s *Series) Excuse(r Result, isEnforced func(path string) bool) Result {
-	failed, areChecks := errors.AsType[verdict.FailedChecks](r.Failure)
+	failed, areChecks := errors.AsType[verdict.ChecksError](r.Failure)
 	if !areChecks {
 		return r
 	}
@@ -96,7 +96,7 @@ func (s *Series) Excuse(r Result, isEnforced func(path string) bool) Result {
 func (s *Series) failedBefore(path string) bool {
 	failures := 0
 	for _, r := range s.baseline {
-		failed, _ := errors.AsType[verdict.FailedChecks](r.Failure)
+		failed, _ := errors.AsType[verdict.ChecksError](r.Failure)
 		if slices.ContainsFunc(failed, func(c verdict.FailedCheck) bool { return c.Path == path }) {
 			failures++
 		}

@@ -17,18 +17,18 @@ const (
 // HAProxy cannot tell it from an idle event stream.
 var ErrStalled = errors.New("the response stalled")
 
-// RedirectLoop is the failure of a probe whose redirects never end. Samples count each of those responses as a success.
-type RedirectLoop string
+// RedirectLoopError is the failure of a probe whose redirects never end. Samples count each of those responses as a success.
+type RedirectLoopError string
 
-func (e RedirectLoop) Error() string { return string(e) }
+func (e RedirectLoopError) Error() string { return string(e) }
 
 // ClientError is the status of a 4xx response to a probe. It may be the application's usual response, so only a comparison can judge it.
 type ClientError int
 
 func (e ClientError) Error() string { return fmt.Sprintf("status %d", int(e)) }
 
-// FailedChecks is the failure of a probe that consists of a pool's declared checks. It has those that failed, in their order.
-type FailedChecks []FailedCheck
+// ChecksError is the failure of a probe that consists of a pool's declared checks. It has those that failed, in their order.
+type ChecksError []FailedCheck
 
 // FailedCheck is one declared check that failed. Err names its URL, and is no ClientError.
 type FailedCheck struct {
@@ -36,7 +36,7 @@ type FailedCheck struct {
 	Err  error
 }
 
-func (f FailedChecks) Error() string {
+func (f ChecksError) Error() string {
 	all := make([]string, len(f))
 	for i, check := range f {
 		all[i] = check.Err.Error()
@@ -45,7 +45,7 @@ func (f FailedChecks) Error() string {
 }
 
 // Unwrap returns the failure of each check.
-func (f FailedChecks) Unwrap() []error {
+func (f ChecksError) Unwrap() []error {
 	all := make([]error, len(f))
 	for i, check := range f {
 		all[i] = check.Err
