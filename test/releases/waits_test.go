@@ -59,7 +59,7 @@ func TestRollbackNamesTheFailingPath(t *testing.T) {
 func TestWorkerNamesItsWaitAndItsBasis(t *testing.T) {
 	run(t, worker("v1", "command: [work]"), func(s site) {
 		s.script("jobs", "v2", connectsAfter(time.Minute))
-		output := s.expect(0, "deploy jobs shop:v2 --require-verified", "Checked only for crashes: the workers run")
+		output := s.expect(0, "deploy jobs shop:v2 --require-verified", "Checked only for exits: the workers run")
 		s.wantLines(output, `jobs: waiting up to \w+ for jobs-\d to connect to a server`, 1)
 	})
 }

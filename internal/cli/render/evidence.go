@@ -15,7 +15,7 @@ var verifiedBy = map[inventory.Basis]string{
 	inventory.BasisClients:      "Verified by clients",
 	inventory.BasisProbes:       "Verified by probes",
 	inventory.BasisClientErrors: "Checked only by probes",
-	inventory.BasisRunning:      "Checked only for crashes",
+	inventory.BasisRunning:      "Checked only for exits",
 	inventory.BasisHealthChecks: "Checked only by health checks",
 }
 

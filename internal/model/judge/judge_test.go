@@ -143,3 +143,11 @@ func TestWaitHasAnEnd(t *testing.T) {
 		t.Errorf("got a wait until %s, want %s", got.Until, want)
 	}
 }
+
+func TestLateBreakdownIsAwaited(t *testing.T) {
+	const age = time.Hour
+	late := Side{Clients: works.Clients.Add(began.Add(age), counts(4, 4))}
+	if got := (change{Evidence: Evidence{New: late, Old: works}, age: age}).judge(); got.Verdict != Pending {
+		t.Errorf("got %s (%s), want pending", got.Verdict, got.Message)
+	}
+}

@@ -8,6 +8,9 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
+// breakdownTime is how long a side whose last requests have failed gets to show that it is down.
+const breakdownTime = 90 * time.Second
+
 // awaitFirstEvidence is the part of the third rule that applies to every change.
 func (t trial) awaitFirstEvidence() (Result, bool) {
 	if t.IsProbing {
@@ -40,13 +43,25 @@ func (t trial) awaitBreakdown() (Result, bool) {
 	if t.Role != Beside || !hasBrokenDown || t.clients().haveFailuresMoved(t.clients().since(time.Time{}, t.MaxErrorRate)) {
 		return Result{}, false
 	}
-	return t.waitUntil(t.Patience, inventory.BasisClients, "more requests, because the last ones have failed"+t.describePaths())
+
+	// A long change can break down after its patience is over.
+	end := t.Patience
+	if since := failingSince(t.New.Clients); !since.IsZero() {
+		end = max(end, since.Sub(t.Began)+min(t.Patience, breakdownTime))
+	}
+	return t.waitUntil(end, inventory.BasisClients, "more requests, because the last ones have failed"+t.describePaths())
+}
+
+// failingSince returns when the intervals began that have all had failures until the last one, or zero.
+func failingSince(w verdict.Window) (since time.Time) {
+	for i := len(w) - 1; i >= 0 && w[i].Failures > 0; i-- {
+		since = w[i].Time
+	}
+	return since
 }
 
 // awaitReport lets failures that have just begun become enough to say whether the new side is down.
 func (t trial) awaitReport() (Result, bool) {
-	const maxWait = 90 * time.Second
-
 	clients := lately(t.New.Clients, minRequests)
 	doClientsFail := clients.Failures > 1 && clients.Ratio() >= downRatio
 	doProbesFail := lately(t.Probes.New, 1).Failures > 0 && !t.doClientsOutweighProbes()
@@ -54,7 +69,7 @@ func (t trial) awaitReport() (Result, bool) {
 	if !isUnclear || t.areClientsDown() {
 		return Result{}, false
 	}
-	return t.waitUntil(min(maxWait, t.Patience), "", "more requests, because the last ones have failed")
+	return t.waitUntil(min(breakdownTime, t.Patience), "", "more requests, because the last ones have failed")
 }
 
 // waitUntil returns a wait that ends some time after the change began, and false once it has.
