@@ -16,9 +16,11 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// A node reports the abandoned requests of abandonedSpan, if there are at least minAbandoned.
+// A node reports the abandoned requests of abandonedSpan, if there are at least minAbandoned. It stops once all requests of
+// recoverySpan have got a response, so that a short outage does not raise a warning after its end.
 const (
 	abandonedSpan = 3 * time.Minute
+	recoverySpan  = 30 * time.Second
 	minAbandoned  = 3
 )
 
@@ -72,8 +74,10 @@ func (c *Collector) addAbandoned(rates map[string]inventory.ErrorRate, now time.
 		counts := w.departures.Since(start)
 		percent := int64(100 * counts.Ratio())
 		paths := c.abandonedPaths.since(pool, start)
+		latest := w.departures.Since(now.Add(-recoverySpan))
+		hasRecovered := latest.Requests > 0 && latest.Failures == 0
 		switch last := c.reported[pool]; {
-		case counts.Failures < minAbandoned, percent == 0:
+		case counts.Failures < minAbandoned, percent == 0, hasRecovered:
 			percent = 0
 			paths = ""
 		case isClose(percent, last.AbandonedPercent) && hasMainPath(last.AbandonedPaths, paths):
