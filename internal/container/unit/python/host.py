@@ -85,7 +85,9 @@ class Host:
         self.run("podman", "rm", "--force", "--ignore", "--volumes", "app", "release", *jobs)  # those of a unit that was killed
         self.block_metadata()
         # Published ports use connection tracking, whose default table holds only a few thousand connections on small droplets.
-        self.succeeds("sysctl", "-qw", "net.netfilter.nf_conntrack_max=262144")
+        # Before netavark 1.9, the bridge's MAC address changes as containers start and exit. arp_notify announces each change to the
+        # others, which would otherwise lose their network until their ARP entry expires.
+        self.succeeds("sysctl", "-qw", "net.netfilter.nf_conntrack_max=262144", "net.ipv4.conf.all.arp_notify=1")
 
     def block_metadata(self) -> None:
         rules = self.memory / "rules.nft"

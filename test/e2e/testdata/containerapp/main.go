@@ -3,7 +3,6 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -121,17 +120,9 @@ func serve(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprintf(w, "%s|%s|%s", version, os.Getenv("PASSWORD"), os.Getenv("TEXT"))
 }
 
-// report tells the test about an event, which needs DNS and outbound traffic. It repeats a lookup that fails, as a real client would.
+// report tells the test about an event, which needs DNS and outbound traffic.
 func report(event string) {
-	const lookups = 3
-	for attempt := 1; ; attempt++ {
-		_, err := client.Post(os.Getenv("DATABASE"), "text/plain", strings.NewReader(version+" "+event))
-		if err == nil {
-			return
-		}
-		if _, isLookup := errors.AsType[*net.DNSError](err); !isLookup || attempt == lookups {
-			log.Fatal(err)
-		}
-		log.Print(err)
+	if _, err := client.Post(os.Getenv("DATABASE"), "text/plain", strings.NewReader(version+" "+event)); err != nil {
+		log.Fatal(err)
 	}
 }
