@@ -94,9 +94,14 @@ test-disks:
 test-core-dependencies:
 	@tools/install-missing haproxy curl git python3
 
+# Every target that runs all tests of ./haproxy needs these, for TestUploadsToRealServers.
+.PHONY: upload-servers
+upload-servers:
+	@tools/install-missing node:nodejs gunicorn
+
 # The second line is for whole machines. Debian 13 is signed with keys that early point releases of Debian 12 lack.
 .PHONY: test-dependencies
-test-dependencies: test-core-dependencies
+test-dependencies: test-core-dependencies upload-servers
 	@tools/install-missing chromium jq pgrep:procps systemd-analyze:systemd openssl ssh:openssh-client ip:iproute2 \
 	  mmdebstrap nft:nftables systemd-nspawn:systemd-container '/usr/share/keyrings/debian-archive-trixie-*:debian-archive-keyring'
 
@@ -305,7 +310,7 @@ haproxy:
 WITH_HAPROXY = PATH="$(CURDIR)/bin/haproxy-$1:$$PATH" SSL_CERT_DIR=$(CURDIR)/bin/haproxy-$1
 
 .PHONY: test-launched-haproxy
-test-launched-haproxy: bin/haproxy-trixie/haproxy bin/nginx bin/runtests ## the tests of HAProxy on Debian 13's version, which `doproxy launch` installs
+test-launched-haproxy: upload-servers bin/haproxy-trixie/haproxy bin/nginx bin/runtests ## the tests of HAProxy on Debian 13's version, which `doproxy launch` installs
 	@$(call WITH_HAPROXY,trixie) $(RUNTESTS) -suite all ./haproxy/...
 
 bin/haproxy-%/haproxy: tools/haproxy/unpack.sh

@@ -25,7 +25,7 @@ release-live-rehearsal: bin/live.test
 
 release-matrices: PROPERTY_CASES = 50
 release-matrices: PACKAGES = $(call PACKAGES_WITH,rapid\.(Make)?Check|need\.Sample)
-release-matrices: test-core-programs
+release-matrices: test-core-programs upload-servers
 	@$(RUNTESTS) -release -suite all $(PACKAGES)
 
 release-regressions: simulate-regressions
@@ -45,8 +45,7 @@ release-option-pairs: haproxy bin/runtests
 
 .PHONY: release-uploads-launched
 release-uploads: release-uploads-launched haproxy
-release-uploads-launched: bin/haproxy-trixie/haproxy bin/runtests
-	@tools/install-missing node:nodejs gunicorn
+release-uploads-launched: upload-servers bin/haproxy-trixie/haproxy bin/runtests
 	@$(call WITH_HAPROXY,trixie) $(RUNTESTS) -release -suite uploads -results bin/results/$@.jsonl ./haproxy
 
 .PHONY: release-scorecard-simulated
@@ -63,7 +62,7 @@ release-race: PACKAGES = $(filter-out ./inventory/raft/,$(CONCURRENT))
 release-race: test-programs
 	@$(RACE) -release -suite all $(PACKAGES)
 
-release-experimental-haproxy: test-core-programs bin/haproxy-experimental/haproxy
+release-experimental-haproxy: test-core-programs upload-servers bin/haproxy-experimental/haproxy
 	@$(call WITH_HAPROXY,experimental) $(RUNTESTS) -release -suite all ./haproxy/...
 	@$(call WITH_HAPROXY,experimental) $(RUNTESTS) -release -suite all -results bin/results/$@-cluster.jsonl -run '^TestScalingUnderLoad$$' ./test/e2e
 
