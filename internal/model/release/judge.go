@@ -3,6 +3,7 @@ package release
 import (
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/judge"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -92,8 +93,7 @@ func (m *machine) judge() Decision {
 	return m.judgeTraffic()
 }
 
-// judgeTraffic decides by what clients get. Canary analysis finds smaller differences than the guard does, but a canary is not bad while
-// the old droplets do worse.
+// judgeTraffic decides by what clients get. Canary analysis finds smaller differences than the guard does, and also runs without it.
 func (m *machine) judgeTraffic() Decision {
 	decision := m.leaveChecksToFirstRelease(m.judgeRequests())
 	if decision.Verdict == Bad && decision.Reason == ProbesFail && m.hasCanary() { // no analysis is stored that would name the canary
@@ -103,17 +103,34 @@ func (m *machine) judgeTraffic() Decision {
 		return decision
 	}
 
-	result := m.analyzeCanary()
-	decision.Analysis = &result
-	switch {
-	case decision.Verdict == Bad:
-		result.Verdict = inventory.VerdictFailed
-		return decision
-	case result.Verdict != inventory.VerdictFailed:
-		return decision
-	case decision.AreOldBroken, m.areMostOldDown(), m.Canary.IsStableWorse():
-		result.Verdict = m.undecidedVerdict()
+	analysis := m.analyzeCanary()
+	decision.Analysis = &analysis
+	if decision.Verdict == Bad {
+		analysis.Verdict = inventory.VerdictFailed
 		return decision
 	}
-	return Decision{Verdict: Bad, Reason: CanaryIsWorse, Message: "the canary is worse: " + DescribeAnalysis(result), Analysis: &result}
+	if analysis.Verdict != inventory.VerdictFailed {
+		return decision
+	}
+
+	if result := m.judgeFailedAnalysis(analysis); result.Verdict == judge.Bad {
+		return Decision{Verdict: Bad, Reason: CanaryIsWorse, Message: result.Message, Analysis: &analysis}
+	}
+	analysis.Verdict = m.undecidedVerdict()
+	return decision
+}
+
+// judgeFailedAnalysis asks the judge whether a canary that has failed its analysis is bad, which it is not if the old droplets do worse.
+func (m *machine) judgeFailedAnalysis(analysis inventory.Analysis) judge.Result {
+	var e judge.Evidence
+	if m.Watch.hasBegun() {
+		e = m.Watch.evidence()
+	}
+	e.AnalysisFailure = "the canary is worse: " + DescribeAnalysis(analysis)
+
+	rules := guardRules(m.Pool)
+	if m.areMostOldDown() || m.Canary.IsStableWorse() { // they are no way back
+		rules.Role = judge.Reported
+	}
+	return judge.Change(e, rules, m.Now)
 }
