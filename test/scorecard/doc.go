@@ -2,9 +2,9 @@
 // one. It runs the real agent and CLI on package agenttest, and observes only what users do: exit codes, responses, pages, and the
 // requests that reach their application. docs/benchmarks.md has the results.
 //
-// A [Situation] is an entry in one of the tables of healthy.go, healthyclients.go, operations.go and bad.go. A row is a situation with
-// one [Kind] of change and one rate of visitors, and a [Run] is a row with a seed. Every run must have the right outcome, unless
-// [KnownMistakes] allows otherwise. To see one run's commands, pages and logs:
+// A [Situation] is an entry in one of the tables of healthy.go, healthyclients.go, operations.go and bad.go. checks.go repeats some
+// with a declared check. A row is a situation with one [Kind] of change and one rate of visitors, and a [Run] is a row with a seed. Every
+// run must have the right outcome, unless [KnownMistakes] allows otherwise. To see one run's commands, pages and logs:
 //
 //	go test ./test/scorecard -v -run 'TestScorecard/^all_500$/^deploy$/^10$/^1$' -scorecard.log
 //

@@ -12,6 +12,8 @@ var (
 		"one path always gives 500", "old side fails too", "scanner whose every fourth request gets 500", "intentional 503 to a poller",
 		"open page with a broken widget",
 	}
+	// unusedHomePages are the good changes after which the probed page fails, and no client requests it.
+	unusedHomePages = []string{"unused home page always gives 500", "unused home page begins to give 500"}
 	// clientErrors are the bad releases that respond with 4xx.
 	clientErrors = []string{"all 404", "all 400 for the host name"}
 	// brokenAPIs are the bad changes after which the home page still responds.
@@ -130,6 +132,10 @@ var knownPages = []KnownMistake{
 	{
 		Mistake: MissedPage, Situations: append([]string{"redirect loop over two pages"}, clientErrors...),
 		Reason: "Redirects and 4xx responses never page.",
+	},
+	{
+		Mistake: MissedPage, Situations: []string{"all 404" + withCheck, "all 400 for the host name" + withCheck}, Kinds: []Kind{FirstRelease},
+		Reason: "A first release that fails its check exits with code 4, and does not page.",
 	},
 	{
 		Mistake: MissedPage, Situations: []string{"API hangs, clients leave after 5 s"}, Kinds: []Kind{Deploy, RouteMove},

@@ -98,9 +98,10 @@ type Situation struct {
 
 // Situations returns all situations.
 func Situations() []*Situation {
-	return slices.Concat(
+	all := slices.Concat(
 		healthySites(), healthyStarts(), healthyClients(), leavingClients(), flakySites(), operations(), workers(), badReleases(), outages(),
 	)
+	return append(all, checkedSituations(all)...)
 }
 
 // Find returns the situation with a name. It panics if there is none.
