@@ -42,6 +42,8 @@ type responses struct {
 	before      verdict.Counts
 	// hasOld means that the old side gets such requests. Otherwise the time before stands for it.
 	hasOld bool
+	// areShared means that each request goes to one of the two sides, so that a broken path can end up on either.
+	areShared bool
 	// isLimitAbsolute means that nothing is compared, and the limit alone decides.
 	isLimitAbsolute bool
 }
@@ -123,7 +125,7 @@ func (r responses) blames(c comparison) bool {
 
 // haveFailuresMoved reports whether the pool as a whole fails as it did before, as when round robin sends a broken path to one side.
 func (r responses) haveFailuresMoved(c comparison) bool {
-	if !r.hasOld {
+	if !r.areShared {
 		return false
 	}
 	before := r.before.Ratio()
@@ -195,7 +197,9 @@ func aboveLimit(c verdict.Counts, limit float64) float64 {
 // above returns by how many standard deviations one share of failures exceeds another. It is 0 if either has no requests.
 func above(a, b verdict.Counts) float64 {
 	both := a.Add(b).Ratio()
-	if a.Requests == 0 || b.Requests == 0 || both == 0 || both == 1 {
+	isEitherEmpty := a.Requests == 0 || b.Requests == 0
+	areAllEqual := both == 0 || both == 1
+	if isEitherEmpty || areAllEqual {
 		return 0
 	}
 	variance := both * (1 - both) * (1/float64(a.Requests) + 1/float64(b.Requests))

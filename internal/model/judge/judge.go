@@ -45,6 +45,7 @@ func (t trial) decide() Result {
 
 func (t trial) clients() responses {
 	r := responses{latest: t.New.Clients, old: t.Old.Clients, before: t.Before.Clients, hasOld: t.Role != Instead}
+	r.areShared = r.hasOld
 	r.isLimitAbsolute = t.IsLimitBinding && !r.hasOld && r.before.Failures == 0
 	return r
 }

@@ -137,6 +137,16 @@ func TestResultNamesItsBasis(t *testing.T) {
 	}
 }
 
+// Both sides get the same probe, so an unlucky baseline cannot mean that its failures have moved to the new side.
+func TestProbesAreComparedDespiteTheirBaseline(t *testing.T) {
+	unlucky := failing
+	unlucky.Before = counts(5, 3)
+	unlucky.Old = steady(time.Minute, 1, 0).Add(began.Add(time.Minute), counts(3, 1))
+	if got := (change{Evidence: Evidence{Probes: unlucky}}).judge(); got.Verdict != Bad {
+		t.Errorf("got %s (%s), want bad", got.Verdict, got.Message)
+	}
+}
+
 func TestWaitHasAnEnd(t *testing.T) {
 	got := change{Evidence: Evidence{New: failsOne, Old: works}}.judge()
 	if want := began.Add(5 * time.Minute); !got.Until.Equal(want) {
