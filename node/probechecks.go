@@ -97,7 +97,7 @@ func (c checkVisit) accepts(status int) bool {
 	return haproxy.Backend{HealthyStatus: c.Status}.IsHealthy(status)
 }
 
-// judgeStatus returns an error for a status that neither passes nor can lead to one that does.
+// judgeStatus returns an error for a status that neither passes nor is a redirect to follow.
 func (c checkVisit) judgeStatus(status int) error {
 	if c.accepts(status) || slices.Contains(redirectStatuses, status) {
 		return nil

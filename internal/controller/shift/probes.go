@@ -27,8 +27,9 @@ func othersIn(weights inventory.SplitWeights, s *inventory.Shift) []string {
 // withChecksOf returns a state in which some pools declare the checks of a source, or none if that has none.
 func withChecksOf(st *inventory.State, source string, pools []string) *inventory.State {
 	next := *st
+	from := st.Pools.Get(source)
 	for _, name := range pools {
-		if p, from := st.Pools.Get(name), st.Pools.Get(source); p != nil && from != nil {
+		if p := st.Pools.Get(name); p != nil && from != nil {
 			probed := *p
 			probed.Rollout = from.Rollout
 			next.Pools.Set(name, &probed)

@@ -55,22 +55,17 @@ func addsAccessRules(st *inventory.State, p *inventory.Pool) bool {
 
 // samples returns one sample per node, with each pool that has traffic as a generation.
 func samples(st *inventory.State, p *inventory.Pool) map[string]inventory.PoolSample {
-	all, countsDenials := map[string]inventory.PoolSample{}, addsAccessRules(st, p)
+	all := map[string]inventory.PoolSample{}
+	countsDenials := addsAccessRules(st, p)
 	for node, of := range st.Samples.All() {
 		merged := inventory.PoolSample{Time: of.Pools[p.Shift.Candidate].Time, Generations: map[int64]inventory.GenerationSample{0: {}}}
 		for i, pool := range p.SplitPools() {
-			sample, number := of.Pools[pool], int64(i)
+			sample := of.Pools[pool]
 			if len(sample.Generations) == 0 || p.Shift.Weights[pool] == 0 {
 				continue
 			}
-			counted, source := verdict.WholePool(sample), "pool"
-			counted.Abandoned = analysis.Total(sample).Abandoned
-			counted.Unfinished = waiting(sample) + counted.Abandoned // one that hangs would count as a success
-			if routes := of.Pools[p.Name].Split; routes != nil {     // the pools' other routes are not comparable
-				counted, source = routes[pool], "routes"
-			} else if serving.IsInMaintenance(st.Pools.Get(pool)) { // the shift moves no client to this page
-				counted, source = analysis.Total(sample), "servers"
-			}
+			counted, source := countPool(st, pool, sample, of.Pools[p.Name].Split)
+			number := int64(i)
 			if pool == p.Shift.Candidate {
 				number = candidate
 			}
@@ -85,4 +80,22 @@ func samples(st *inventory.State, p *inventory.Pool) map[string]inventory.PoolSa
 		all[node] = merged
 	}
 	return all
+}
+
+// countPool returns the requests of a pool that a shift compares, and a name for their source. routes has the counts of a split that covers
+// only some routes, or is nil.
+func countPool(
+	st *inventory.State, pool string, sample inventory.PoolSample, routes map[string]inventory.GenerationSample,
+) (counted inventory.GenerationSample, source string) {
+	if routes != nil { // the pools' other routes are not comparable
+		return routes[pool], "routes"
+	}
+	if serving.IsInMaintenance(st.Pools.Get(pool)) { // the shift moves no client to this page
+		return analysis.Total(sample), "servers"
+	}
+
+	counted = verdict.WholePool(sample)
+	counted.Abandoned = analysis.Total(sample).Abandoned
+	counted.Unfinished = waiting(sample) + counted.Abandoned // one that hangs would count as a success
+	return counted, "pool"
 }

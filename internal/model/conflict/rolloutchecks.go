@@ -33,7 +33,7 @@ func (f *finder) checkRolloutChecks(names []string) {
 	}
 }
 
-// findObstacle returns why the load balancer never forwards a check's path to the pool. It is empty if it does, or if no route leads to
+// findObstacle returns why the load balancer never forwards a check's path to the pool. It is empty if it does, or if no route reaches
 // the pool yet.
 func (s *ruleSearch) findObstacle(check inventory.RolloutCheck) (obstacle string) {
 	target, err := url.ParseRequestURI(check.Path)

@@ -152,7 +152,9 @@ func (t trial) mayProbesReject() bool {
 	switch {
 	case !t.hasPassed(t.ReadyTime), t.doClientsOutweighProbes():
 		return false
-	case t.HasChecks, t.Role == Ahead, t.isFailureHidden(), t.hasPassed(t.Patience):
+	case t.HasChecks, t.isFailureHidden(): // clients' successes cannot outweigh these
+		return true
+	case t.Role == Ahead, t.hasPassed(t.Patience): // no client will come in time
 		return true
 	}
 
