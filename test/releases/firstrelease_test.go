@@ -46,6 +46,24 @@ func TestBrokenFirstReleaseIsUnverified(t *testing.T) {
 	}
 }
 
+// overHTTPS makes a pool https_only, and appends the settings that turn on automatic HTTPS.
+func overHTTPS(pool string) string {
+	return strings.Replace(pool, "hosts: [shop.test]", "hosts: [shop.doproxy.dev], https_only: true", 1) + "ingress: {https: {}}\n"
+}
+
+func TestBrokenFirstReleaseIsSeenBehindHTTPS(t *testing.T) {
+	for name, tc := range map[string]struct {
+		keys string
+		exit int
+	}{"a probe": {"min: 1", 0}, "a check": {checksOrders, 4}} {
+		t.Run(name, func(t *testing.T) {
+			runEmpty(t, 1, failsAll, func(s site) {
+				s.expect(tc.exit, s.applying(overHTTPS(shop(tc.keys))), "GET https://shop.doproxy.dev/", "status 500")
+			})
+		})
+	}
+}
+
 func TestFailingClientsLeaveAFirstReleaseUnverified(t *testing.T) {
 	runEmpty(t, 1, failsBesideHome, func(s site) {
 		defer s.startPatientClients(time.Second/10, "/orders")()

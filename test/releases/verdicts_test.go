@@ -44,6 +44,38 @@ func TestErrorRateDecidesARelease(t *testing.T) {
 	}
 }
 
+// Every third request to the new droplet succeeds, so its failures form no long streak.
+func TestFewGoodResponsesDoNotSaveABrokenAPI(t *testing.T) {
+	run(t, checkedAtHome("min: 1"), func(s site) {
+		s.script("shop", "v2", failsBesideHome)
+		defer s.startPatientClients(time.Second, "/", "/api", "/api", "/api", "/api", "/api")()
+		time.Sleep(30 * time.Second)
+
+		s.expect(5, "deploy shop shop:v2", "was rolled back", "most often at /api")
+		time.Sleep(5 * time.Second)
+		s.wantList("serving", s.serving(), "v1")
+	})
+}
+
+// Round robin sends each path to one side. In one of the two orders, the new droplet gets every request that fails.
+func TestEqualReleaseIsNotBlamedForAPathThatAlwaysFails(t *testing.T) {
+	for name, paths := range map[string][]string{"page first": {"/", "/widget"}, "widget first": {"/widget", "/"}} {
+		t.Run(name, func(t *testing.T) {
+			run(t, checkedAtHome("min: 1"), func(s site) {
+				s.script("shop", "v1", failsBesideHome)
+				s.script("shop", "v2", failsBesideHome)
+				defer s.startPatientClients(1500*time.Millisecond, paths...)()
+				time.Sleep(30 * time.Second)
+
+				if output := s.expect(0, "deploy shop shop:v2"); strings.Contains(output, "unverified") {
+					s.wantSentence(output, `unverified: .* at /widget`)
+				}
+				s.wantList("serving", s.serving(), "v2")
+			})
+		})
+	}
+}
+
 func TestDeclaredCheckKeepsClientsFromABadRelease(t *testing.T) {
 	run(t, checkedAtHome(checksOrders), func(s site) {
 		s.script("shop", "v2", failsBesideHome)

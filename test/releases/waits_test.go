@@ -48,6 +48,17 @@ func TestPipeNamesTheWaitForResponses(t *testing.T) {
 	})
 }
 
+func TestPipeNamesTheWaitForAFirstClient(t *testing.T) {
+	run(t, shop("min: 4, rollout: {max_surge: 100%}"), func(s site) {
+		s.expect(0, "deploy shop shop:v2 --no-wait")
+		s.awaitVersions("v1", "v1", "v1", "v1", "v2", "v2", "v2", "v2")
+		time.Sleep(5 * time.Second)
+		defer s.startPatientClients(13*time.Second, "/orders")() // the old droplets have the first turns
+
+		s.wantLines(s.expect(0, "rollout status shop --follow"), `shop: waiting up to \w+ for .*client`, 1)
+	})
+}
+
 func TestRollbackNamesTheFailingPath(t *testing.T) {
 	run(t, shop("min: 2"), func(s site) {
 		s.script("shop", "v2", dosim.Behaviour{HangsAt: "/orders/17"})

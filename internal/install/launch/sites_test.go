@@ -55,6 +55,8 @@ func TestLaunchWarnsOfFailingSites(t *testing.T) {
 	}{
 		"broken":    {failing, 1, "http://broken.test/ responds with status 500"},
 		"forced":    {redirect + "https://forced.test/", 1, "http://forced.test/ redirects to HTTPS"},
+		"unlisted":  {"400 Bad Request", 1, "http://unlisted.test/ responds with status 400"},
+		"denied":    {"403 Forbidden", 1, "http://denied.test/ responds with status 403"},
 		"good":      {"200 OK", 1, ""},
 		"api":       {"404 Not Found", 1, ""},
 		"login":     {redirect + "/login", 1, ""},
