@@ -88,6 +88,8 @@ type Step struct {
 	WatchesRequests bool `json:"watches_requests,omitempty"`
 	// AwaitsFirstRelease marks an Apply that also waits for the verdict on the pool's first release.
 	AwaitsFirstRelease bool `json:"awaits_first_release,omitempty"`
+	// AwaitsChecks marks an Apply that also waits for the result of the pool's CheckRun.
+	AwaitsChecks bool `json:"awaits_checks,omitempty"`
 	// Again is planned once more if the pool has a rollout after this step.
 	Again *Request `json:"again,omitempty"`
 

@@ -233,7 +233,7 @@ func TestBackendChangeOfAPoolThatIsDownIsNotUndone(t *testing.T) {
 		time.Sleep(20 * time.Second)
 
 		pool := strings.Replace(shop("min: 1, rollout: {checks: [{path: /ready}]}"), "backend: {", "backend: {timeout: 20s, ", 1)
-		s.expect(0, "apply -f "+s.file("pools:\n"+pool))
+		s.expect(4, "apply -f "+s.file("pools:\n"+pool), "fails a declared check", "stay")
 		s.wantEvent(condition.BackendConfirmed, "it is unverified")
 	})
 }

@@ -1,5 +1,5 @@
-// Package firstrelease is the leader's controller that probes the first release of each new web pool, and stores the verdict. It changes
-// no droplet. Package release in internal/model has the rules.
+// Package firstrelease is the leader's controller that probes the first release of each new web pool, and stores the verdict. It does
+// the same for checks that are set without a rollout, and changes no droplet. Package release in internal/model has the rules.
 package firstrelease
 
 import (
@@ -18,6 +18,7 @@ type controller struct {
 	scheduler *probes.Scheduler
 	probe     probes.Prober
 	watches   map[string]*release.FirstWatch // by pool
+	checks    map[string]*release.CheckWatch // by pool
 }
 
 // New returns the controller for one term of leadership. probe must report client errors.
@@ -31,7 +32,7 @@ func New(keys inventory.Keys, scheduler *probes.Scheduler, probe probes.Prober) 
 
 func isUnused(st *inventory.State) bool {
 	for p := range st.Pools.Values() {
-		if release.IsFirstPending(p) {
+		if release.IsFirstPending(p) || release.IsCheckRunPending(p) {
 			return false
 		}
 	}
@@ -46,13 +47,19 @@ func (c *controller) plan(v control.View) (out control.Plan) {
 	out.Report = &control.Report{}
 
 	known := c.watches
+	knownChecks := c.checks
 	c.watches = map[string]*release.FirstWatch{}
+	c.checks = map[string]*release.CheckWatch{}
 	for p := range st.Pools.Values() {
 		if _, isQuarantined := st.Unreadable[c.keys.Pool(p.Name)]; isQuarantined {
 			continue
 		}
 		if w := known[p.Name].Observe(st, p, v.Now); w != nil {
 			c.watches[p.Name] = w
+			c.add(&out, w.Advance(st, p, v.Now), v.Now)
+		}
+		if w := knownChecks[p.Name].Observe(st, p, v.Now); w != nil {
+			c.checks[p.Name] = w
 			c.add(&out, w.Advance(st, p, v.Now), v.Now)
 		}
 	}

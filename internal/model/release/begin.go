@@ -53,9 +53,11 @@ func Begin(st *inventory.State, in Intent, now time.Time) Writes {
 	s := start{origin: origin, st: st, intent: in, now: now, current: current, next: next, last: CurrentRollout(st, current)}
 	next.FirstRelease = s.firstRelease()
 	if s.isNewTemplate() && next.Template.IsEquivalent(&current.Template) {
+		next.CheckRun = s.checkRun()
 		return Writes{Pool: next, Rollout: join(st, in)}
 	}
 
+	next.CheckRun = nil // the rollout runs the checks
 	w := s.writes()
 	if in.Kind == Revert || in.Kind == FollowSource { // the API stages backends itself
 		w.Staged = withEndpoint(st.StagedBackends.Get(next.Name), next)

@@ -25,7 +25,7 @@ type FirstWatch struct {
 	concluded inventory.Revision
 }
 
-// FirstStep is the result of FirstWatch.Advance.
+// FirstStep is the result of FirstWatch.Advance and CheckWatch.Advance.
 type FirstStep struct {
 	Writes
 	// Need has the probes to send, and WakeAt is when to call again. Both are zero with the verdict.
@@ -68,13 +68,7 @@ func (w *FirstWatch) Advance(st *inventory.State, p *inventory.Pool, now time.Ti
 		w.concluded = p.Mod
 		return FirstStep{Writes: concludeFirst(st, p, result)}
 	}
-	step := FirstStep{
-		Need:   probing.Need{Series: &w.series, New: probing.Target{State: st, Droplets: firstTargets(st, p)}, IsWaiting: true},
-		WakeAt: now.Add(AnalysisInterval),
-	}
-	if result.Until.After(now) {
-		step.WakeAt = timing.Sooner(step.WakeAt, result.Until)
-	}
+	step := probeFurther(st, p, &w.series, result, now)
 
 	// Most verdicts come with the first sample, and cost no further write. A wait is stored once, so its counts are those of its start.
 	until := timing.Stamp(cmp.Or(result.Until, w.began.Add(verdict.MaxProbeTime)))
@@ -87,16 +81,33 @@ func (w *FirstWatch) Advance(st *inventory.State, p *inventory.Pool, now time.Ti
 	return step
 }
 
-// judge returns the result so far. What failed before the last droplet became ready does not count.
-func (w *FirstWatch) judge(st *inventory.State, p *inventory.Pool, now time.Time) judge.Result {
-	rules := judge.Rules{
+// probeFurther returns the step of a result that is pending.
+func probeFurther(st *inventory.State, p *inventory.Pool, series *probing.Series, result judge.Result, now time.Time) FirstStep {
+	step := FirstStep{
+		Need:   probing.Need{Series: series, New: probing.Target{State: st, Droplets: firstTargets(st, p)}, IsWaiting: true},
+		WakeAt: now.Add(AnalysisInterval),
+	}
+	if result.Until.After(now) {
+		step.WakeAt = timing.Sooner(step.WakeAt, result.Until)
+	}
+	return step
+}
+
+// firstRules returns the limits for droplets that have no others to be compared with.
+func firstRules(p *inventory.Pool) judge.Rules {
+	return judge.Rules{
 		MaxErrorRate: p.MaxErrorRate(), HasChecks: len(p.RolloutChecks()) > 0, Role: judge.Instead, Names: judge.Names{New: "on its droplets"},
 		MinTime: min(AnalysisInterval, TimeToBecomeReady(p)), ReadyTime: TimeToBecomeReady(p),
 		Patience: min(minHangTime, maxPatience(p)),
 	}
+}
+
+// judge returns the result so far. What failed before the last droplet became ready does not count.
+func (w *FirstWatch) judge(st *inventory.State, p *inventory.Pool, now time.Time) judge.Result {
+	rules := firstRules(p)
 	results := w.series.Results()
 	clients := w.clients.Subject
-	if ready := w.lastRecovery(rules.ReadyTime); !ready.IsZero() {
+	if ready := lastRecovery(results, w.began.Add(rules.ReadyTime)); !ready.IsZero() {
 		counted := ready.Add(AnalysisInterval) // the next sample has earlier requests
 		results = slices.DeleteFunc(slices.Clone(results), func(r probing.Result) bool { return r.Sent.Before(ready) })
 		clients = slices.DeleteFunc(slices.Clone(clients), func(i verdict.Interval) bool { return i.Time.Before(counted) })
@@ -127,17 +138,17 @@ func withCounts(r judge.Result, e judge.Evidence) judge.Result {
 	return r
 }
 
-// lastRecovery returns when a droplet last passed its first probe after failing some, within a time from the beginning. It may be zero.
-func (w *FirstWatch) lastRecovery(within time.Duration) (last time.Time) {
+// lastRecovery returns when a droplet last passed its first probe after failing some, no later than readyBy. It may be zero.
+func lastRecovery(results []probing.Result, readyBy time.Time) (last time.Time) {
 	hasFailed := map[string]bool{}
 	hasPassed := map[string]bool{}
-	for _, r := range w.series.Results() {
+	for _, r := range results {
 		if r.HasFailed() {
 			hasFailed[r.Droplet] = true
 			continue
 		}
 		isRecovery := hasFailed[r.Droplet] && !hasPassed[r.Droplet]
-		if isRecovery && r.IsKnown && r.Sent.Sub(w.began) <= within {
+		if isRecovery && r.IsKnown && !r.Sent.After(readyBy) {
 			last = r.Sent
 		}
 		hasPassed[r.Droplet] = true

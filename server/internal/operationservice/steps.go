@@ -36,7 +36,7 @@ func (s *Service) stepOperation(step change.Step, begun inventory.Revision) oper
 	case change.Size:
 		return s.awaitSize(step.Pool)
 	case change.Apply:
-		return withFirstRelease(step, s.applyStep(step))
+		return withCheckRun(step, withFirstRelease(step, s.applyStep(step)))
 	case change.Backend, change.Healthy:
 		return s.poolStep(step)
 	case change.Failure:

@@ -1,0 +1,110 @@
+package release
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/doproxy/doproxy/internal/model/judge"
+	"github.com/doproxy/doproxy/internal/model/probing"
+	"github.com/doproxy/doproxy/internal/model/verdict"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// CheckWatch collects the probes of a CheckRun. It is not stored, so a new leader begins again.
+type CheckWatch struct {
+	subject string // identifies the generation and the checks
+	began   time.Time
+	series  probing.Series
+	// concluded is the pool's revision at the result, or zero. If a later one is pending, a request has asked for another result.
+	concluded inventory.Revision
+}
+
+// CheckRunTime returns how long a leader takes for the result of a CheckRun at most.
+func CheckRunTime(p *inventory.Pool) time.Duration {
+	rules := firstRules(p)
+	return max(rules.Patience, rules.ReadyTime, verdict.MaxProbeTime) + AnalysisInterval
+}
+
+// Observe returns the watch of a pool's CheckRun, or nil if that is not due. w may be nil.
+func (w *CheckWatch) Observe(st *inventory.State, p *inventory.Pool, now time.Time) *CheckWatch {
+	if !IsCheckRunDue(st, p) {
+		return nil
+	}
+	subject := fmt.Sprint(p.Created, CurrentRollout(st, p).Generation, p.RolloutChecks(), p.CheckRun.Paths)
+	if w == nil || w.subject != subject {
+		return &CheckWatch{subject: subject, began: now}
+	}
+	if isRepeated := w.concluded != 0 && w.concluded != p.Mod; isRepeated {
+		return &CheckWatch{subject: subject, began: now}
+	}
+	return w
+}
+
+// Advance judges the checks, and returns their next probes or what to store of their result.
+func (w *CheckWatch) Advance(st *inventory.State, p *inventory.Pool, now time.Time) FirstStep {
+	rules := firstRules(p)
+	results, excused := requireOnly(p.CheckRun.Paths, w.series.Results())
+	if ready := lastRecovery(results, w.began.Add(rules.ReadyTime)); !ready.IsZero() {
+		results = slices.DeleteFunc(results, func(r probing.Result) bool { return r.Sent.Before(ready) })
+	}
+
+	e := judge.Evidence{Began: w.began, Probes: probing.Summarize(results), IsProbing: len(results) == 0}
+	result := withCounts(judge.Change(e, rules, now), e)
+	if result.Verdict == judge.Pending {
+		return probeFurther(st, p, &w.series, result, now)
+	}
+	if excused != nil {
+		result.Message += fmt.Sprintf("; a check that already failed before the change still does (%s)", excused)
+	}
+
+	w.concluded = p.Mod
+	next := *p
+	next.CheckRun = concludeRun(p.CheckRun.Paths, result, e.Probes.Failure)
+	return FirstStep{Writes: Writes{Pool: &next}}
+}
+
+// requireOnly returns a copy of results in which only the checks of some paths can fail, and the last failure of another, or nil.
+func requireOnly(paths []string, results []probing.Result) (counted []probing.Result, excused error) {
+	isRequired := func(c verdict.FailedCheck) bool { return slices.Contains(paths, c.Path) }
+	counted = slices.Clone(results)
+	for i, r := range counted {
+		failed, areChecks := errors.AsType[verdict.ChecksError](r.Failure)
+		if !areChecks {
+			continue
+		}
+
+		if others := slices.DeleteFunc(slices.Clone(failed), isRequired); len(others) > 0 {
+			excused = others
+		}
+		counted[i].Failure = nil
+		if own := slices.DeleteFunc(slices.Clone(failed), func(c verdict.FailedCheck) bool { return !isRequired(c) }); len(own) > 0 {
+			counted[i].Failure = own
+		}
+	}
+	return counted, excused
+}
+
+// concludeRun returns the record of a run that has ended. failure is that of its last probe that failed, or nil.
+func concludeRun(paths []string, result judge.Result, failure error) *inventory.CheckRun {
+	run := &inventory.CheckRun{Paths: paths, Result: &inventory.GuardResult{Basis: result.Basis, Message: result.Message}}
+	switch {
+	case result.Verdict == judge.Verified:
+		run.Result.Verdict = inventory.VerdictPassed
+		return run
+	case result.Basis == "":
+		run.Result.Verdict = inventory.VerdictInconclusive
+		run.Result.Message = "the declared checks have not run, because the pool cannot be probed, as in maintenance mode"
+		return run
+	}
+
+	run.Result.Verdict = inventory.VerdictFailed
+	if failed, areChecks := errors.AsType[verdict.ChecksError](failure); areChecks {
+		run.Paths = nil
+		for _, c := range failed {
+			run.Paths = append(run.Paths, c.Path)
+		}
+	}
+	return run
+}
