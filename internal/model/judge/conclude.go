@@ -9,7 +9,7 @@ import (
 
 // conclude has the last two rules, for a change that is neither rejected nor held.
 func (t trial) conclude() Result {
-	result := t.weighFailures()
+	result := t.withFailingChecks(t.weighFailures())
 	if result.Failing == NotFailing {
 		result = t.weighSuccesses()
 	}
@@ -54,6 +54,17 @@ func (t trial) weighFailures() Result {
 		byProbes.Failing = AsBefore
 	}
 	return byProbes
+}
+
+// withFailingChecks makes the declared checks the basis of a result about failing clients, if those keep failing too.
+func (t trial) withFailingChecks(r Result) Result {
+	probes := t.judgeLastProbes()
+	doChecksFail := t.HasChecks && probes.Verdict == verdict.Bad
+	if doChecksFail && r.Basis == inventory.BasisClients {
+		r.Basis = inventory.BasisChecks
+		r.Message = fmt.Sprintf("%s, in probes of %s; for clients, %s", probes.Counts, t.Probes.Failure, r.Message)
+	}
+	return r
 }
 
 // failsMoreThanBefore reports whether the new side's recent failures exceed those from before the change by more than chance.
