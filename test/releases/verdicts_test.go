@@ -128,7 +128,7 @@ func TestCheckUndoesNoChangeToAPoolThatIsDown(t *testing.T) {
 		defer s.startPatientClients(time.Second/5, "/cart")()
 		time.Sleep(30 * time.Second)
 
-		s.expect(0, "deploy shop shop:v2", "unverified")
+		s.expect(4, "deploy shop shop:v2", "stays in service")
 		s.wantList("serving", s.serving(), "v2", "v2")
 	})
 }

@@ -24,6 +24,9 @@ func (s start) checkRun() *inventory.CheckRun {
 	if paths := s.next.ChecksSetSince(s.current, untried); len(paths) > 0 {
 		return &inventory.CheckRun{Paths: paths, IsPending: true}
 	}
+	if run == nil && s.intent.IsRetry && StaysWithFailedChecks(s.st, s.current) {
+		run = &inventory.CheckRun{Paths: checkPaths(s.next)}
+	}
 	if run == nil {
 		return nil
 	}
@@ -58,7 +61,33 @@ func IsCheckRunDue(st *inventory.State, p *inventory.Pool) bool {
 	return StateOf(st, p) == Complete && !st.StagedBackends.Get(p.Name).IsPending()
 }
 
+// CheckRunResult returns what a command reports about a run that is not due. It is inconclusive if the run is still pending.
+func CheckRunResult(run *inventory.CheckRun) *inventory.GuardResult {
+	if !run.IsPending && run.Result != nil {
+		return run.Result
+	}
+	return &inventory.GuardResult{
+		Verdict: inventory.VerdictInconclusive,
+		Message: "the declared checks have not run, because the pool has no healthy droplet or an unfinished rollout",
+	}
+}
+
 // HasCheckRunFailed reports whether the last result of a pool's CheckRun is a failure.
 func HasCheckRunFailed(p *inventory.Pool) bool {
 	return p.CheckRun != nil && hasFailedChecks(p.CheckRun.Result)
+}
+
+// StaysWithFailedChecks reports whether a pool's rollout has completed although a declared check failed, as it does if the pool was down
+// before, and the checks have not passed since. Rollbacks, first releases and new outages have results of their own.
+func StaysWithFailedChecks(st *inventory.State, p *inventory.Pool) bool {
+	r := CurrentRollout(st, p)
+	if r.Phase != inventory.RolloutComplete || !hasFailedChecks(r.Guard) {
+		return false
+	}
+
+	first, _ := FirstResult(st, p)
+	isFirst := IsFirstPending(p) || first != nil
+	hasOwnResult := isFirst || IsRollback(st, r) || EndedInOutage(r)
+	hasPassedSince := p.CheckRun != nil && hasPassed(p.CheckRun.Result)
+	return !hasOwnResult && !hasPassedSince && len(p.RolloutChecks()) > 0
 }

@@ -84,7 +84,7 @@ func ownResult(st *inventory.State, p *inventory.Pool, g *inventory.Generation) 
 		return Result{Outcome(state), g}
 	case state != Complete:
 		return Result{Superseded, g}
-	case guard != nil && guard.IsOutage:
+	case guard != nil && guard.IsOutage, hasFailedChecks(guard) && !isRollback(g):
 		return Result{Outcome(Failed), g}
 	}
 	outcome, _ := completedOutcome(guard)

@@ -56,14 +56,7 @@ func describeCheckWait(p *inventory.Pool, start, now time.Time) (*pb.Operation, 
 
 // describeCheckResult adds the result of a pool's CheckRun to an operation that has succeeded otherwise.
 func describeCheckResult(m *pb.Operation, p *inventory.Pool) error {
-	result := p.CheckRun.Result
-	if p.CheckRun.IsPending {
-		result = &inventory.GuardResult{
-			Verdict: inventory.VerdictInconclusive,
-			Message: "the declared checks have not run, because the pool has no healthy droplet or an unfinished rollout",
-		}
-	}
-
+	result := release.CheckRunResult(p.CheckRun)
 	hasPassed := result.Verdict == inventory.VerdictPassed
 	if len(m.GetEvidence()) == 0 || !hasPassed { // otherwise that of a backend change or a route move stays
 		m.Evidence = change.MergeEvidence(m.GetEvidence(), []*pb.Evidence{view.GuardEvidence(p.Name, result)})

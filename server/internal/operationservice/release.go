@@ -2,6 +2,7 @@ package operationservice
 
 import (
 	"cmp"
+	"fmt"
 	"time"
 
 	"github.com/doproxy/doproxy/api"
@@ -14,9 +15,20 @@ import (
 // releaseOperation follows a pool's rollout, and then those of its linked pools. A zero generation selects the current one. size returns
 // the wait for a pool's droplets after its rollout.
 func (s *Service) releaseOperation(pool string, generation int64, size func(pool string) operation) operation {
+	w := s.newReleaseWait(pool, generation, size)
+	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
+		op, next, err := w.progress(st, now)
+		if err != nil || op.GetState() != pb.Operation_STATE_SUCCEEDED {
+			return op, next, err
+		}
+		return op, next, failedChecksError(st, st.Pools.Get(pool), w.generation)
+	}
+}
+
+func (s *Service) newReleaseWait(pool string, generation int64, size func(pool string) operation) *releaseWait {
 	w := &releaseWait{s: s, pool: pool, generation: generation, size: size, linked: map[string]operation{}}
 	w.own = s.rolloutOperation(pool, generation, size(pool))
-	return w.progress
+	return w
 }
 
 type releaseWait struct {
@@ -79,7 +91,7 @@ func (w *releaseWait) awaitLinked(st *inventory.State, p *inventory.Pool, op *pb
 		current := release.CurrentRollout(st, linked).Generation
 		name := inventory.GenerationName(linked.Name, current)
 		if w.linked[name] == nil {
-			w.linked[name] = w.s.releaseOperation(linked.Name, current, w.size)
+			w.linked[name] = w.s.newReleaseWait(linked.Name, current, w.size).progress
 		}
 		other, next, err := w.linked[name](st, now)
 		if err != nil || other.GetState() != pb.Operation_STATE_SUCCEEDED {
@@ -102,6 +114,25 @@ func outageError(st *inventory.State, p *inventory.Pool, wasFollowed bool, now t
 	}
 	if (wasFollowed && release.EndedInOutage(r)) || release.MayBeSiteDown(st, r, now) {
 		return api.OperationStopped(api.PoolName(p.Name), release.SiteDownMessage(r), release.ReturnAdvice(st, r))
+	}
+	return nil
+}
+
+// failedChecksError returns an error if a pool's current generation stays although it fails a declared check, or if the rollout of a
+// linked pool that has followed it does.
+func failedChecksError(st *inventory.State, p *inventory.Pool, generation int64) error {
+	own := release.CurrentRollout(st, p)
+	if own.Generation != generation { // it has a pastResult
+		return nil
+	}
+	for _, member := range append([]*inventory.Pool{p}, release.Linked(st, p.Name)...) {
+		r := release.CurrentRollout(st, member)
+		if r.Started.Before(own.Started) || !release.StaysWithFailedChecks(st, member) {
+			continue
+		}
+		why := fmt.Sprintf("generation %d of pool %s fails a declared check, and stays in service: %s", r.Generation, r.Pool, r.Guard.Message)
+		fix := "see `doproxy logs " + r.Pool + " --app`, and deploy a fix; if the cause is elsewhere, repeat the command once that is repaired"
+		return api.OperationStopped(api.PoolName(r.Pool), why, fix)
 	}
 	return nil
 }

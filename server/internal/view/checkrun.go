@@ -11,15 +11,18 @@ import (
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// withCheckRun makes the steps of a request wait for a pool's pending checks, if the request sets them or may repeat the one that did. Any
-// other request only gets a warning of their last failure.
-func withCheckRun(steps []change.Step, p *inventory.Pool, asked change.Request, res *pb.PoolChange) []change.Step {
+// withCheckRun makes the steps of a request wait for a pool's pending checks, if the request sets them or may repeat one that failed them.
+// Any other request only gets a warning of their last failure.
+func withCheckRun(steps []change.Step, st *inventory.State, p *inventory.Pool, asked change.Request, res *pb.PoolChange) []change.Step {
 	if !release.IsCheckRunPending(p) {
 		return steps
 	}
 
 	setsChecks := changesField(res, "rollout.checks") && p.CheckRun.Result == nil
-	mayRepeat := !asked.HasChanges && !asked.IsDeploy && !asked.IsOutsideTrial
+	mayRepeat := !asked.HasChanges && !asked.IsOutsideTrial
+	if asked.IsDeploy { // it cannot have set a check
+		mayRepeat = mayRepeat && release.StaysWithFailedChecks(st, p)
+	}
 	if setsChecks || mayRepeat {
 		return markApply(steps, p.Name, func(step *change.Step) { step.AwaitsChecks = true })
 	}

@@ -21,7 +21,7 @@ func (b *Builder) PoolSteps(after *inventory.State, asked change.Request, res *p
 	}
 	steps := change.ForPool(asked, res, b.FullPool(after, p, false))
 	steps = withFirstRelease(steps, p, asked, res)
-	steps = withCheckRun(steps, p, asked, res)
+	steps = withCheckRun(steps, after, p, asked, res)
 	if b.recordBackendChange(after, res) {
 		for i := range steps {
 			steps[i].WatchesRequests = steps[i].Kind == change.Apply
