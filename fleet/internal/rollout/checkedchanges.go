@@ -69,7 +69,7 @@ func (e *Evidence) selectMoves(s *inventory.State, now time.Time) {
 			probed := s.Pools.Get(key.probed)
 			without := withoutMove(s, taker, probed)
 			m := known[key]
-			if m == nil {
+			if m == nil || !slices.Equal(m.taker.RolloutChecks(), probed.RolloutChecks()) { // probes of other checks say nothing
 				m = &move{readyBy: readyBy(probed, droplets, now), before: reportedCounts(s, without.Droplets)}
 			}
 			m.taker = probed

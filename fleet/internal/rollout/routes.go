@@ -33,8 +33,12 @@ func advancePendingRoutes(p *draft.Proposal, evidence *Evidence) {
 	}
 	from := text.Plural(len(keepers), "pool ", "pools ") + text.FirstNames(keepers)
 	if held := holdOfRoutes(p.Pool, evidence, keepers); held != nil {
-		p.Notes.AddCondition(held.key+pool.Name, held.condition, pool.Name, "", fmt.Sprintf(
-			"requests for %s stay with %s until pool %s serves: %s", text.FirstNames(requests), from, pool.Name, held.why)).Fix = held.fix
+		c := p.Notes.AddCondition(held.key+pool.Name, held.condition, pool.Name, "", fmt.Sprintf(
+			"requests for %s stay with %s until pool %s serves: %s", text.FirstNames(requests), from, pool.Name, held.why))
+		c.Fix = held.fix
+		if held.evidence != "" {
+			c.Parameters = map[string]string{condition.ParameterEvidence: held.evidence}
+		}
 		return
 	}
 	endMove(p.EditPool())
@@ -56,6 +60,12 @@ type routeHold struct {
 	key       string
 	condition inventory.EventType
 	why, fix  string
+	// evidence is what the judge waits for, or "" if it is not what holds the routes.
+	evidence string
+}
+
+func pendingHold(why string) *routeHold {
+	return &routeHold{key: "routes ", condition: condition.RoutePending, why: why}
 }
 
 // holdOfRoutes returns nil if a pool may take its pending routes.
@@ -71,21 +81,27 @@ func holdOfRoutes(p *draft.Pool, evidence *Evidence, keepers []string) *routeHol
 	m := evidence.decidingMove(p.Name())
 	isUp := func(pool string) bool { return serving.IsHealthy(s, pool) }
 	if m != nil && m.isBlocked() && slices.ContainsFunc(serving.Receivers(p.Record()), isUp) {
-		return &routeHold{"blocked routes ", condition.RouteBlocked, "it passes its health check, but " + m.result.Message, fixOfBlock(m.taker)}
+		why := "it passes its health check, but " + m.result.Message
+		return &routeHold{key: "blocked routes ", condition: condition.RouteBlocked, why: why, fix: fixOfBlock(m.taker)}
 	}
 	if why, fix := reasonToKeepRoutes(p, servers); why != "" {
-		return &routeHold{"routes ", condition.RoutePending, why, fix}
+		held := pendingHold(why)
+		held.fix = fix
+		return held
 	}
 	if m != nil && !m.hasPassed() {
 		p.Notes.WakeAt(p.View.Now.Add(release.AnalysisInterval))
-		return &routeHold{"routes ", condition.RoutePending, describeHold(m.result), ""}
+		held := pendingHold(describeHold(m.result))
+		if m.result.Verdict == judge.Pending {
+			held.evidence = m.result.Message
+		}
+		return held
 	}
 	if p.Notes.WaitUntil(evidence.sharedMoveTime(p.Name())) {
-		why := fmt.Sprintf("waiting up to %s for the probes of other routes, which move together", moveInterval)
-		return &routeHold{"routes ", condition.RoutePending, why, ""}
+		return pendingHold(fmt.Sprintf("waiting up to %s for the probes of other routes, which move together", moveInterval))
 	}
 	if s.StagedBackends.Get(p.Name()).IsProbed(p.Record()) { // the probe has passed with settings that only one node has
-		return &routeHold{"routes ", condition.RoutePending, "its backend change is still being tested", ""}
+		return pendingHold("its backend change is still being tested")
 	}
 	return nil
 }

@@ -100,11 +100,12 @@ var haproxyTypes = []Entry{
 	},
 	{
 		Type: RoutePending, Kind: Condition, Severity: Info,
-		Meaning: "Hosts or paths stay with their previous pool until the new one is serving.",
-		Fix:     noFix,
-		Guide:   Guide{Links: []Link{ToRouting}},
-		Traits:  FailedStart,
-		Family:  Creation,
+		Meaning:    "Hosts or paths stay with their previous pool until the new one is serving.",
+		Parameters: []string{ParameterEvidence},
+		Fix:        noFix,
+		Guide:      Guide{Links: []Link{ToRouting}},
+		Traits:     FailedStart,
+		Family:     Creation,
 	},
 	{
 		Type: TrafficHeld, Kind: Condition, Severity: Warning,

@@ -42,7 +42,8 @@ func (s start) firstRelease() *inventory.FirstRelease {
 	hasNewDroplets := !s.isNewTemplate() || !s.next.Template.IsEquivalent(&s.current.Template)
 	mayBeCorrected := hasNewChecks || (hasNewDroplets && len(s.next.RolloutChecks()) > 0)
 	isRetried := s.intent.IsRetry && hasFailedChecks(first.Guard)
-	if !first.IsPending && (mayBeCorrected || isRetried) {
+	needsVerdict := !first.IsPending && (mayBeCorrected || isRetried)
+	if needsVerdict || hasNewChecks { // a stored wait would name the previous checks
 		return &inventory.FirstRelease{IsPending: true, Generation: first.Generation, Guard: first.Guard}
 	}
 	return first

@@ -154,6 +154,11 @@ func Delaying(st *inventory.State, pool string) []inventory.Condition {
 	})
 }
 
+// IsOfRouteMove reports whether a condition is about routes that have yet to move to its pool.
+func IsOfRouteMove(c inventory.Condition) bool {
+	return c.Type == condition.RoutePending || c.Type == condition.RouteBlocked
+}
+
 // CloudBlockers returns the reported cloud problems that block creates in every pool.
 func CloudBlockers(st *inventory.State) []inventory.Condition {
 	all := slices.DeleteFunc(ReportedFor(st, ""), func(c inventory.Condition) bool {

@@ -96,6 +96,9 @@ func poolProgress(st *inventory.State, p *inventory.Pool, kind string) *pb.Progr
 	reports := api.ReportsOf(st, nil)
 	conditions := slices.Concat(condition.Blockers(st, p), condition.ReportedFor(st, p.Name), condition.RejectingNodes(st, p))
 	conditions = condition.TrialBackoffLast(st, p, append(conditions, condition.CloudBlockers(st)...))
+	if p.Members == nil { // routes wait for the droplets, and not the reverse
+		conditions = slices.DeleteFunc(conditions, condition.IsOfRouteMove)
+	}
 	m := &pb.Progress{Pool: view.PoolSummary(st, p), Total: int32(progress.AwaitedSize(st, p)), NodesLive: int32(len(reports.Nodes)),
 		Conditions: api.ConditionsToProto(condition.DelayingFirst(conditions, kind))}
 	m.Pool.StartFailure = view.StartFailure(st, p)

@@ -47,11 +47,17 @@ func awaitRoutes(st *inventory.State, p *inventory.Pool, start, now time.Time) (
 	if c := condition.FindReported(st, p.Name, catalog.RouteBlocked); c != nil {
 		return moving, time.Time{}, api.OperationStopped(api.PoolName(p.Name), c.Message, c.Fix)
 	}
+	why := moving.Message
 	if c := condition.FindReported(st, p.Name, catalog.RoutePending); c != nil {
-		moving.Message = c.Message
+		why = c.Message
+		if evidence := c.Parameters[catalog.ParameterEvidence]; evidence != "" { // its counts keep changing, which only a wait may do
+			moving.Wait.Message = evidence
+		} else {
+			moving.Message = c.Message
+		}
 	}
 	if now.Before(deadline) {
 		return moving, deadline, nil
 	}
-	return moving, time.Time{}, api.OperationStalled("the routes have not moved: "+moving.Message, "see `doproxy status`")
+	return moving, time.Time{}, api.OperationStalled("the routes have not moved: "+why, "see `doproxy status`")
 }
