@@ -199,7 +199,6 @@ func TestRepeatedDeployExceedsTheErrorRateAgain(t *testing.T) {
 		defer s.startPatientClients(time.Second/12, "/cart")()
 		for range 2 {
 			s.expect(5, "deploy shop shop:v2", "most often at /cart")
-			time.Sleep(time.Minute)
 		}
 	})
 }

@@ -47,8 +47,10 @@ func (t trial) weighFailures() Result {
 	wasToEndOutage := t.IsRepair && t.Before.Clients.Ratio() >= downRatio
 	clients := total(t.New.Clients)
 	servesClients := clients.Requests > 0 && clients.Failures == 0 && !t.isFailureHidden()
+	doProbesCount := t.Probes.PassedBefore() || wasToEndOutage
+	doClientsDisagree := servesClients || t.doClientsOutweighProbes()
 	switch {
-	case (t.Probes.PassedBefore() || wasToEndOutage) && !servesClients && !t.doClientsOutweighProbes():
+	case doProbesCount && !doClientsDisagree:
 		byProbes.Failing = Down
 	case t.HasChecks:
 		byProbes.Failing = AsBefore
@@ -67,10 +69,10 @@ func (t trial) withFailingChecks(r Result) Result {
 	return r
 }
 
-// failsMoreThanBefore reports whether the new side's recent failures exceed those from before the change by more than chance.
+// failsMoreThanBefore reports whether the recent failures of both sides together exceed those from before the change by more than chance.
 func (t trial) failsMoreThanBefore() bool {
 	before := t.Before.Clients
-	recent := t.recentClients()
+	recent := t.recentClients().Add(t.Old.Clients.Since(t.now.Add(-RecentSpan)))
 	isClear := before.Failures == 0 || above(recent, before) >= clearOfOld
 	return isClear && !isSimilar(before.Ratio(), recent.Ratio())
 }
@@ -131,7 +133,7 @@ func (t trial) weighSuccesses() Result {
 	case t.Probes.Excused != nil:
 		return Result{Message: "it got too few requests"}
 	}
-	return Result{Message: "it got too few requests, and could not be probed"}
+	return Result{Message: "it got too few requests, and was not probed"}
 }
 
 // mayStillHang reports whether the new side has far more unanswered requests than is usual, which time has not shown to be harmless.

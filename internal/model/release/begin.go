@@ -155,18 +155,33 @@ func isReportedDown(st *inventory.State, d *inventory.Droplet) bool {
 	return 2*st.CountDown(d) > st.Nodes.Len()
 }
 
-// inheritBaseline is baselineOf without the failed requests that belong to the pool's last rollout.
-func inheritBaseline(st *inventory.State, p *inventory.Pool, now time.Time) inventory.Baseline {
-	b := baselineOf(st, p)
-	last := CurrentRollout(st, p)
-	hasPassed := last.Guard != nil && last.Guard.Verdict == inventory.VerdictPassed
+// inheritBaseline is baselineOf without the failed requests that belong to the pool's last rollout. Those would excuse as many in this one.
+func (s start) inheritBaseline() inventory.Baseline {
+	b := baselineOf(s.st, s.current)
 	switch {
-	case hasPassed && now.Sub(last.Since) < judge.RecentSpan: // the reports may still count the droplets that it replaced
+	case s.hasJustReplacedDroplets():
 		b.ErrorPercent = 0
-	case IsInProgress(last) && last.Outage != nil: // the pool worked until that rollout
-		b.ErrorPercent = last.Baseline.ErrorPercent
+	case IsInProgress(s.last) && s.last.Outage != nil: // the pool worked until that rollout
+		b.ErrorPercent = s.last.Baseline.ErrorPercent
+	case s.supersedesReleaseBesideStable():
+		b.ErrorPercent = min(b.ErrorPercent, s.last.Baseline.ErrorPercent)
 	}
 	return b
+}
+
+// hasJustReplacedDroplets reports whether the nodes' reports may still count droplets that better ones have replaced.
+func (s start) hasJustReplacedDroplets() bool {
+	hasPassed := s.last.Guard != nil && s.last.Guard.Verdict == inventory.VerdictPassed
+	g := s.st.Generation(s.last.Pool, s.last.Generation)
+	isRevert := g != nil && g.Trigger == inventory.TriggerRevert
+	return (hasPassed || isRevert) && s.now.Sub(s.last.Since) < judge.RecentSpan
+}
+
+// supersedesReleaseBesideStable reports whether a new template takes the place of an unfinished one, and will be compared with the stable
+// droplets that serve beside that.
+func (s start) supersedesReleaseBesideStable() bool {
+	isUnfinished := IsInProgress(s.last) && ServesLatest(s.st, s.last)
+	return s.isNewTemplate() && isUnfinished && s.servesMostlyStable()
 }
 
 // newChecks returns the first Rollout.NewChecks. A rollout that replaces an unfinished one takes over the checks that this had set.

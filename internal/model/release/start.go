@@ -41,7 +41,7 @@ func (s start) writes() Writes {
 	ended := s.endGeneration()
 	r := &inventory.Rollout{
 		Pool: s.next.Name, Generation: begun.Number, Stable: s.stableNumber(), Phase: inventory.RolloutProgressing,
-		Since: s.now, Started: s.now, SkipsGuard: s.intent.SkipsGuard, Baseline: inheritBaseline(s.st, s.current, s.now),
+		Since: s.now, Started: s.now, SkipsGuard: s.intent.SkipsGuard, Baseline: s.inheritBaseline(),
 		PeakSize: s.peakSize(), NewChecks: s.newChecks(), Mod: s.last.Mod,
 	}
 	if s.mayBeStale() {
