@@ -81,7 +81,7 @@ const (
 	Vague                      // as Blocking, but says less about why droplets are missing, and so comes later
 	Background                 // the pool works around it, so it comes last
 	Concurrent                 // it concerns the pool's size, but a create, delete or rollout does not list it as a delay
-	Unrelated                  // it is about work inside of containers, which delays no operation
+	Unrelated                  // it delays no operation, as with work inside of containers or a change that has ended
 )
 
 // Trait is a property that some types share. Traits combine with |.

@@ -36,6 +36,7 @@ var capacityTypes = []Entry{
 		Parameters: []string{"share"},
 		Family:     Application,
 		Guide:      Guide{Links: []Link{ToErrors, ToDroplets}, Actions: []Action{Undo}, ReplacesFix: true},
+		Progress:   Unrelated,
 	},
 	{
 		Type: AutoscalerLimited, Kind: Condition, Severity: Warning,
@@ -51,6 +52,7 @@ var capacityTypes = []Entry{
 		Fix:        "Check the metric's source.",
 		Parameters: []string{"metric"},
 		Guide:      Guide{Links: []Link{ToSize}},
+		Progress:   Unrelated,
 	},
 	{
 		Type: AutoscalerMissingSample, Kind: Condition, Severity: Warning,
@@ -59,12 +61,14 @@ var capacityTypes = []Entry{
 		Parameters: []string{ParameterNodes},
 		Family:     Machine,
 		Guide:      Guide{Links: []Link{ToNodes}},
+		Progress:   Unrelated,
 	},
 	{
 		Type: AutoscalerNoRequests, Kind: Condition, Severity: Warning,
-		Meaning: "Clients are connected but no request reaches any pool, so scale-in is suspended.",
-		Fix:     "Check the responses to clients.",
-		Guide:   Guide{Links: []Link{ToSize}},
+		Meaning:  "Clients are connected but no request reaches any pool, so scale-in is suspended.",
+		Fix:      "Check the responses to clients.",
+		Guide:    Guide{Links: []Link{ToSize}},
+		Progress: Unrelated,
 	},
 	{
 		Type: AutoscalerSlow, Kind: Condition, Severity: Warning,
@@ -73,6 +77,7 @@ var capacityTypes = []Entry{
 		Fix:        "Check the application's dependencies.",
 		Parameters: []string{"response_time", "usual"},
 		Guide:      Guide{Links: []Link{ToSize}},
+		Progress:   Unrelated,
 	},
 	{
 		Type: LimitAccount, Kind: Condition, Severity: Warning,

@@ -87,10 +87,11 @@ var haproxyTypes = []Entry{
 	},
 	{
 		Type: BackendReverted, Kind: Condition, Severity: Warning,
-		Meaning: "A backend change failed on the first node and was rolled back.",
-		Fix:     "Correct the backend and apply it again.",
-		Paging:  Paging{AddsImpact: true},
-		Guide:   Guide{Links: []Link{ToRouting}},
+		Meaning:  "A backend change failed on the first node and was rolled back.",
+		Fix:      "Correct the backend and apply it again.",
+		Paging:   Paging{AddsImpact: true},
+		Guide:    Guide{Links: []Link{ToRouting}},
+		Progress: Unrelated,
 	},
 	{
 		Type: RouteBlocked, Kind: Condition, Severity: Warning,
@@ -115,10 +116,11 @@ var haproxyTypes = []Entry{
 	},
 	{
 		Type: TrafficReverted, Kind: EventAndCondition, Severity: Warning, Tone: Failure,
-		Meaning: "A traffic shift failed its analysis. It was rolled back, unless the previous pools could not serve.",
-		Fix:     "Fix the cause, then repeat doproxy traffic.",
-		Paging:  Paging{Immediate: true, NeedsAction: true},
-		Guide:   Guide{Links: []Link{ToRouting}},
+		Meaning:  "A traffic shift failed its analysis. It was rolled back, unless the previous pools could not serve.",
+		Fix:      "Fix the cause, then repeat doproxy traffic.",
+		Paging:   Paging{Immediate: true, NeedsAction: true},
+		Guide:    Guide{Links: []Link{ToRouting}},
+		Progress: Unrelated,
 	},
 
 	{Type: HAProxyAccepted, Kind: Event, Meaning: "HAProxy runs the desired configuration again."},

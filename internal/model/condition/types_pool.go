@@ -158,6 +158,7 @@ var poolTypes = []Entry{
 		Parameters: []string{ParameterProbeHangs},
 		SymptomOf:  []inventory.EventType{inventory.EventPoolDown, inventory.EventPoolErrors},
 		Guide:      Guide{Links: []Link{ToLogs}},
+		Progress:   Unrelated,
 	},
 	{
 		Type: inventory.EventPoolRestored, Kind: EventAndCondition, Severity: Warning,
@@ -231,10 +232,11 @@ var poolTypes = []Entry{
 	},
 	{
 		Type: HealingOutliers, Kind: Condition, Severity: Warning,
-		Meaning: "Outliers cannot be ejected and still receive traffic.",
-		Fix:     "Check the application's log on the droplet.",
-		Family:  Application,
-		Guide:   Guide{Links: []Link{ToErrors, ToDroplets}, Actions: []Action{Undo}, ReplacesFix: true},
+		Meaning:  "Outliers cannot be ejected and still receive traffic.",
+		Fix:      "Check the application's log on the droplet.",
+		Family:   Application,
+		Guide:    Guide{Links: []Link{ToErrors, ToDroplets}, Actions: []Action{Undo}, ReplacesFix: true},
+		Progress: Unrelated,
 	},
 	{
 		Type: HealingRepeated, Kind: Condition, Severity: Warning,

@@ -86,10 +86,11 @@ var releaseTypes = []Entry{
 	},
 	{
 		Type: RolloutReverted, Kind: EventAndCondition, Severity: Warning, Tone: Failure,
-		Meaning: "A failed release is rolled back.",
-		Fix:     "Apply a fixed template.",
-		Paging:  Paging{Immediate: true, NeedsAction: true, AddsImpact: true},
-		Guide:   Guide{Links: []Link{ToReleases}, ReplacesFix: true},
+		Meaning:  "A failed release is rolled back.",
+		Fix:      "Apply a fixed template.",
+		Paging:   Paging{Immediate: true, NeedsAction: true, AddsImpact: true},
+		Guide:    Guide{Links: []Link{ToReleases}, ReplacesFix: true},
+		Progress: Unrelated,
 	},
 	{
 		Type: RolloutStalled, Kind: Condition, Severity: Warning,

@@ -145,12 +145,24 @@ func isStaleRelease(st *inventory.State, c inventory.Condition) bool {
 	return isOfRelease(c) && !p.CurrentRelease().State.NeedsOperator()
 }
 
-// Delaying returns a pool's reported conditions, except healing, ejection, OOM kills and jobs, which delay nothing, and a failed release
-// command, which the rollout itself shows.
+// Delaying returns a pool's reported conditions, except those that delay nothing, such as healing, ejection, OOM kills and jobs, and a
+// failed release command, which the rollout itself shows.
 func Delaying(st *inventory.State, pool string) []inventory.Condition {
 	return slices.DeleteFunc(ReportedFor(st, pool), func(c inventory.Condition) bool {
 		progress := condition.Of(c.Type).Progress
 		return progress == condition.Concurrent || progress == condition.Unrelated
+	})
+}
+
+// DelayingRollout is Delaying for a rollout in progress. It omits route moves, and the droplets that already failed before the rollout,
+// which replaces them.
+func DelayingRollout(st *inventory.State, r *inventory.Rollout) []inventory.Condition {
+	ofFailingDroplets := []inventory.EventType{
+		condition.HealingHeld, condition.HealingRepeated, condition.DropletCrashLoop, condition.DropletUnhealthy,
+	}
+	return slices.DeleteFunc(Delaying(st, r.Pool), func(c inventory.Condition) bool {
+		failedBefore := slices.Contains(ofFailingDroplets, c.Type) && c.Since.Before(r.Started)
+		return failedBefore || IsOfRouteMove(c)
 	})
 }
 

@@ -140,7 +140,7 @@ func (b *Builder) WatchedRollout(st *inventory.State, p *inventory.Pool, r *inve
 	m := &pb.WatchRolloutResponse{Rollout: b.Rollout(st, p, r, now)}
 	m.Rollout.StartFailure = StartFailure(st, p)
 	if release.IsInProgress(r) {
-		m.Conditions = api.ConditionsToProto(append(condition.Blockers(st, p), condition.OutageFirst(condition.Delaying(st, p.Name))...))
+		m.Conditions = api.ConditionsToProto(append(condition.Blockers(st, p), condition.OutageFirst(condition.DelayingRollout(st, r))...))
 	}
 	m.Conditions = append(m.Conditions, api.ConditionsToProto(release.GroupConditions(st, p, now))...)
 	reports, hashes := api.ReportsOf(st, nil), b.hashes.of(p)
