@@ -121,3 +121,14 @@ func TestNewCheckRunsAfterAChangeOfTheHealthCheck(t *testing.T) {
 		s.expect(4, s.applying(strings.Replace(checking("/orders"), "backend: {", "backend: {health_status: '200', ", 1)), "/orders")
 	})
 }
+
+func TestAskRepeatsFailedChecks(t *testing.T) {
+	runEmpty(t, 1, failsAll, func(s site) {
+		apply := s.applying(shop(checksOrders))
+		s.expect(4, apply)
+		s.expect(4, apply+" --ask", "Nothing to apply", "fails a declared check")
+
+		s.script("shop", "v1", works)
+		s.expect(0, apply+" --ask --require-verified", "the declared checks passed")
+	})
+}

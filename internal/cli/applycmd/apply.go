@@ -177,7 +177,7 @@ func applyFile(s *session.Session, opts *applyOptions) error {
 	case opts.ask && !done.hasChanges() && !hasSecrets && !opts.origin.takeOver.isIncomplete():
 		s.Print("Nothing to " + s.Op + ": the cluster already matches " + output.Sanitize(opts.file) + ".\n")
 		if opts.wait() {
-			if err := awaitFile(s, done, opts); err != nil {
+			if done, err = awaitUnchanged(s, reqs, done, opts); err != nil {
 				return err
 			}
 		}
@@ -207,6 +207,24 @@ func applyFile(s *session.Session, opts *applyOptions) error {
 		}
 	}
 	return s.Show(done.json(opts.dryRun), "")
+}
+
+// awaitUnchanged waits for a file whose preview has no changes. A file with checks is still sent, conditional on the previewed etags,
+// because only that repeats the checks that have failed.
+func awaitUnchanged(s *session.Session, reqs []*doproxyv1.ApplyRequest, previewed applyResult, opts *applyOptions) (applyResult, error) {
+	hasChecks := func(req *doproxyv1.ApplyRequest) bool { return len(req.GetPool().GetRollout().GetChecks()) > 0 }
+	if s.Op == "restore" || !slices.ContainsFunc(reqs, hasChecks) {
+		return previewed, awaitFile(s, previewed, opts)
+	}
+
+	for _, req := range reqs {
+		req.Etag = previewed.etags[objectName(req)]
+	}
+	done, err := applyAll(s, reqs, false)
+	if err != nil {
+		return done, err
+	}
+	return done, awaitFile(s, done, opts)
 }
 
 // withLine prefixes an error with the file and line of the first field that the cluster rejected.
