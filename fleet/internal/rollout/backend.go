@@ -115,14 +115,18 @@ func compareFirstNodes(view *observe.View, a, b string) int {
 func stagedFault(p *draft.Pool, evidence *Evidence, staged *inventory.StagedBackend) string {
 	first := p.View.State.Nodes.Get(staged.Node)
 	if staged.Applied.IsZero() {
-		rejected, deadline := p.View.Deadline(staged.Since, rejectionTime), p.View.Deadline(staged.Since, release.BackendLoadTime)
+		rejected := p.View.Deadline(staged.Since, rejectionTime)
+		deadline := p.View.Deadline(staged.Since, release.BackendLoadTime)
 		p.Notes.WakeAt(rejected)
 		p.Notes.WakeAt(deadline)
+
+		// Until the node has received the change, or has had the time to, its error may be about an earlier one.
+		hasSeenChange := first.AppliedServers() >= staged.Mod || !p.View.Now.Before(rejected)
 		switch {
 		case first.AppliedFor(p.Name()) >= staged.Mod:
 		case first.HAProxy == observe.HAProxyFailed:
 			return fmt.Sprintf("HAProxy on %s has failed: %s", first.Name, first.Error)
-		case first.ErrorFor(p.Name()) != "" && (first.AppliedServers() >= staged.Mod || !p.View.Now.Before(rejected)): // it got it all
+		case first.ErrorFor(p.Name()) != "" && hasSeenChange:
 			return fmt.Sprintf("HAProxy on %s rejected it: %s", first.Name, first.Error)
 		case !p.View.Now.Before(deadline):
 			return fmt.Sprintf("HAProxy on %s did not load it within %s", first.Name, release.BackendLoadTime)

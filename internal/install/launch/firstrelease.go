@@ -28,7 +28,9 @@ func (w *waiter) awaitVerdicts(ctx context.Context) error {
 	}
 	for _, p := range s.GetPools() {
 		isWeb := !p.GetWorker() && p.GetMembers() == nil && p.GetBackend().GetTcpPort() == 0
-		if !isWeb || p.GetServing() == 0 || (p.GetActiveRollout() != nil && !hasChecks(p)) {
+		servesRequests := isWeb && p.GetServing() > 0
+		isLeftToRollout := p.GetActiveRollout() != nil && !hasChecks(p)
+		if !servesRequests || isLeftToRollout {
 			continue
 		}
 		if err := w.awaitVerdict(ctx, p); err != nil {

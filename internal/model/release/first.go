@@ -106,9 +106,12 @@ func FirstResult(st *inventory.State, p *inventory.Pool) (guard *inventory.Guard
 
 // correctsFirstRelease reports whether a rollout replaces a first release that does not pass the declared checks, and so is no way back.
 func (m *machine) correctsFirstRelease() bool {
-	hasChecks := len(m.Pool.RolloutChecks()) > 0
+	replacesFirst := IsFirstPending(m.Pool) && IsInProgress(m.Rollout)
+	if !replacesFirst || len(m.Pool.RolloutChecks()) == 0 {
+		return false
+	}
 	doOldPass := m.Watch != nil && m.Watch.probes.PassedBefore()
-	return IsFirstPending(m.Pool) && IsInProgress(m.Rollout) && hasChecks && !doOldPass
+	return !doOldPass
 }
 
 // leaveChecksToFirstRelease lets such a rollout complete although its checks fail too. They are then judged as those of a first release.

@@ -27,7 +27,8 @@ func awaitFirstRelease(pool string, inner operation) operation {
 	var start time.Time
 	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
 		p := st.Pools.Get(pool)
-		if !start.IsZero() && p != nil && release.IsFirstDue(st, p) && release.CanLeaderJudgeFirst(st) {
+		isBeingJudged := p != nil && release.IsFirstDue(st, p) && release.CanLeaderJudgeFirst(st)
+		if hasBegunToWait := !start.IsZero(); hasBegunToWait && isBeingJudged {
 			return describeFirstWait(p, start, now) // inner would wait again whenever the leader writes the pool
 		}
 
