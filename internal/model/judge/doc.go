@@ -7,8 +7,8 @@
 //  2. Bad: a declared check keeps failing on the new side, or its clients fail more than the limit and clearly more than the old side's.
 //     Probes stand in while clients are few. Without an old side, the time before the change takes its place.
 //  3. Pending: the new side has more failures or open requests than the old one, and the sample is still too small.
-//  4. Verified, by declared checks, by clients or only by probes.
-//  5. Unverified. The end of a wait verifies nothing.
+//  4. Unverified: there is no evidence, or many requests fail. The end of a wait verifies nothing.
+//  5. Verified, by declared checks, by clients or only by probes.
 //
 // The scorecard in docs/benchmarks.md shows how often these rules err.
 package judge
