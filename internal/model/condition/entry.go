@@ -120,4 +120,6 @@ const (
 	RemovalStep
 	// FailedFailover marks a sign that clients cannot be sent to the right node. A silence of one of several nodes does not mute it.
 	FailedFailover
+	// FailingDroplets marks a sign that droplets do not work. It does not delay a rollout that began later, which replaces them.
+	FailingDroplets
 )

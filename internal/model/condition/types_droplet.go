@@ -62,6 +62,7 @@ var dropletTypes = []Entry{
 		Family:  Application,
 		Paging:  Paging{AddsImpact: true},
 		Guide:   Guide{Links: []Link{ToLogs, ToDroplets}, Actions: []Action{Undo}, ReplacesFix: true},
+		Traits:  FailingDroplets,
 	},
 	{
 		Type: DropletDuplicate, Kind: Condition, Severity: Info,
@@ -188,6 +189,7 @@ var dropletTypes = []Entry{
 		Family:  Application,
 		Paging:  Paging{AddsImpact: true},
 		Guide:   Guide{Links: []Link{ToDroplets}},
+		Traits:  FailingDroplets,
 	},
 	{
 		Type: DropletUntagged, Kind: Condition, Severity: Info,

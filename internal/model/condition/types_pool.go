@@ -229,6 +229,7 @@ var poolTypes = []Entry{
 		Fix:    "See doproxy droplet list for the health check results.",
 		Family: Application,
 		Guide:  Guide{Links: []Link{ToLogs, ToDroplets}, Actions: []Action{Undo}, ReplacesFix: true},
+		Traits: FailingDroplets,
 	},
 	{
 		Type: HealingOutliers, Kind: Condition, Severity: Warning,
@@ -244,6 +245,7 @@ var poolTypes = []Entry{
 		Fix:     "Find out why they fail, then run doproxy droplet delete NAME.",
 		Family:  Application,
 		Guide:   Guide{Links: []Link{ToLogs, ToDroplets}, Actions: []Action{Undo}, ReplacesFix: true},
+		Traits:  FailingDroplets,
 	},
 	{
 		Type: HealingReplacing, Kind: Condition, Severity: Warning,

@@ -157,11 +157,8 @@ func Delaying(st *inventory.State, pool string) []inventory.Condition {
 // DelayingRollout is Delaying for a rollout in progress. It omits route moves, and the droplets that already failed before the rollout,
 // which replaces them.
 func DelayingRollout(st *inventory.State, r *inventory.Rollout) []inventory.Condition {
-	ofFailingDroplets := []inventory.EventType{
-		condition.HealingHeld, condition.HealingRepeated, condition.DropletCrashLoop, condition.DropletUnhealthy,
-	}
 	return slices.DeleteFunc(Delaying(st, r.Pool), func(c inventory.Condition) bool {
-		failedBefore := slices.Contains(ofFailingDroplets, c.Type) && c.Since.Before(r.Started)
+		failedBefore := condition.Of(c.Type).Has(condition.FailingDroplets) && c.Since.Before(r.Started)
 		return failedBefore || IsOfRouteMove(c)
 	})
 }
