@@ -47,3 +47,26 @@ func TestDeployToAQuietPoolThatCrashesReportsItsFailingCheck(t *testing.T) {
 		s.wantList("serving", s.serving(), "v2", "v2")
 	})
 }
+
+func TestLinkedPoolFollowsAReleaseThatFailsItsCheck(t *testing.T) {
+	run(t, checking("/orders")+jobs("min: 1"), func(s site) {
+		s.script("shop", "v1", failsBesideHome)
+		s.script("shop", "v2", failsBesideHome)
+		defer s.startPatientClients(time.Second/5, "/cart")()
+		time.Sleep(30 * time.Second)
+
+		s.expect(4, "deploy shop shop:v2", "stays in service")
+		s.wantList("workers", s.running("jobs"), "v2")
+		s.expect(0, "deploy shop shop:v3", "Success")
+	})
+}
+
+func TestRollbackToAReleaseWithoutTheCheckedPathSucceeds(t *testing.T) {
+	run(t, checkedAtHome("min: 2"), func(s site) {
+		s.script("shop", "v1", failsBesideHome)
+		defer s.startPatientClients(time.Second/5, "/")()
+		s.expect(0, s.applying(withVersion(checking("/orders"), "v2")))
+		s.expect(0, "rollback shop")
+		s.wantList("serving", s.serving(), "v1", "v1")
+	})
+}

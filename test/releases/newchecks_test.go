@@ -2,6 +2,7 @@ package releases_test
 
 import (
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -130,5 +131,20 @@ func TestAskRepeatsFailedChecks(t *testing.T) {
 
 		s.script("shop", "v1", works)
 		s.expect(0, apply+" --ask --require-verified", "the declared checks passed")
+	})
+}
+
+func TestNewLeaderRunsANewCheck(t *testing.T) {
+	runWith(t, agenttest.Options{Nodes: 3}, checkedAtHome("min: 2"), func(s site) {
+		s.script("shop", "v1", failsBesideHome)
+		leader := s.Leader()
+		var restart sync.WaitGroup
+		defer restart.Wait()
+		restart.Go(func() {
+			time.Sleep(10 * time.Second)
+			leader.Stop()
+			leader.Start()
+		})
+		s.expect(4, s.applying(checking("/orders")), "fails a declared check")
 	})
 }
