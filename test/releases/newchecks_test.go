@@ -148,3 +148,12 @@ func TestNewLeaderRunsANewCheck(t *testing.T) {
 		s.expect(4, s.applying(checking("/orders")), "fails a declared check")
 	})
 }
+
+func TestNewCheckRunsInAPausedPool(t *testing.T) {
+	runWithHomeOnly(t, func(s site) {
+		s.expect(0, "pause shop")
+		for range 2 {
+			s.expect(4, s.applying(checking("/orders")), "fails a declared check")
+		}
+	})
+}
