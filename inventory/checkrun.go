@@ -1,11 +1,15 @@
 package inventory
 
-// CheckRun is a run of declared checks against a pool's serving droplets, outside a rollout. It only decides the result of a command.
+// CheckRun has the declared checks that a pool has yet to pass. The leader runs them against the serving droplets, outside a rollout, and
+// that only decides the result of a command.
 type CheckRun struct {
-	// Paths are those of the checks that must pass. After a failure, they are only the ones that failed.
-	Paths []string `json:"paths"`
+	// Generation was the pool's when the lists were last changed. A later one that passes all checks makes them obsolete.
+	Generation int64 `json:"generation,omitempty"`
+	// Untried has the paths of the checks that have had no result, and Failing of those that failed when they last ran.
+	Untried []string `json:"untried,omitempty"`
+	Failing []string `json:"failing,omitempty"`
 	// IsPending asks the leader for a result, which it gives once the pool serves and has no rollout or backend trial in progress.
 	IsPending bool `json:"pending,omitempty"`
-	// Result is the last one, and nil before the first.
+	// Result is the last one, or nil.
 	Result *GuardResult `json:"result,omitempty"`
 }

@@ -121,7 +121,7 @@ type Pool struct {
 
 	// FirstRelease is nil unless the pool's first release is or was judged. A server asks for that, and the leader stores the result.
 	FirstRelease *FirstRelease `json:"first_release,omitempty"`
-	// CheckRun is nil unless checks were to run since the pool's last rollout began. A server asks for that, and the leader stores the result.
+	// CheckRun is nil unless checks are or were to run outside a rollout. A server asks for that, and the leader stores the result.
 	CheckRun *CheckRun `json:"check_run,omitempty"`
 	// Releases are the recent runs of release commands, the last changed one last. They are part of the pool so that a rebuild keeps them.
 	Releases []Release `json:"releases,omitempty"`

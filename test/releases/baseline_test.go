@@ -45,3 +45,28 @@ func TestFailuresThatMoveToTheOnlyNewDropletAreNoOutage(t *testing.T) {
 		})
 	}
 }
+
+func TestPoolThatBreaksSoonAfterADeployCountsAsDown(t *testing.T) {
+	run(t, checking("/orders"), func(s site) {
+		defer s.startPatientClients(time.Second/4, "/cart")()
+		s.expect(0, "deploy shop shop:v2")
+		s.script("shop", "v2", failsBesideHome)
+		s.script("shop", "v3", failsBesideHome)
+		time.Sleep(22 * time.Second)
+
+		s.expect(4, "deploy shop shop:v3", "stays in service")
+	})
+}
+
+func TestProbesShowThatAPoolWithoutClientsHasRecovered(t *testing.T) {
+	run(t, shop("min: 2"), func(s site) {
+		s.script("shop", "v1", failsAll)
+		s.script("shop", "v2", failsAll)
+		stop := s.startPatientClients(time.Second, "/cart")
+		time.Sleep(30 * time.Second)
+		stop()
+		s.script("shop", "v1", works)
+
+		s.expect(5, "deploy shop shop:v2", "rolled back")
+	})
+}

@@ -65,8 +65,11 @@ func (t trial) wasDown() bool {
 	if before.Failures < minRequests || before.Ratio() < downRatio {
 		return false
 	}
-	old := lately(t.Old.Clients, manyRequests)
-	return old.Requests < minRequests || old.Ratio() >= FailingRatio
+	if old := lately(t.Old.Clients, manyRequests); old.Requests >= minRequests {
+		return old.Ratio() >= FailingRatio
+	}
+	// Once its clients have stopped coming, only probes can show that.
+	return t.Role != Beside || !t.Probes.PassedBefore()
 }
 
 // findOutage is the first rule.

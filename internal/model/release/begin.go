@@ -57,7 +57,7 @@ func Begin(st *inventory.State, in Intent, now time.Time) Writes {
 		return Writes{Pool: next, Rollout: join(st, in)}
 	}
 
-	next.CheckRun = nil // the rollout runs the checks
+	next.CheckRun = s.checkRunDuringRollout()
 	w := s.writes()
 	if in.Kind == Revert || in.Kind == FollowSource { // the API stages backends itself
 		w.Staged = withEndpoint(st.StagedBackends.Get(next.Name), next)
@@ -159,7 +159,7 @@ func isReportedDown(st *inventory.State, d *inventory.Droplet) bool {
 func (s start) inheritBaseline() inventory.Baseline {
 	b := baselineOf(s.st, s.current)
 	switch {
-	case s.hasJustReplacedDroplets():
+	case s.mayCountReplacedDroplets():
 		b.ErrorPercent = 0
 	case IsInProgress(s.last) && s.last.Outage != nil: // the pool worked until that rollout
 		b.ErrorPercent = s.last.Baseline.ErrorPercent
@@ -169,12 +169,17 @@ func (s start) inheritBaseline() inventory.Baseline {
 	return b
 }
 
-// hasJustReplacedDroplets reports whether the nodes' reports may still count droplets that better ones have replaced.
-func (s start) hasJustReplacedDroplets() bool {
-	hasPassed := s.last.Guard != nil && s.last.Guard.Verdict == inventory.VerdictPassed
+// mayCountReplacedDroplets reports whether the failures in the nodes' reports may be those of droplets that better ones have replaced.
+func (s start) mayCountReplacedDroplets() bool {
+	// latestSpan is how long the latest counts of a report take to forget a request.
+	const latestSpan = 3 * verdict.ReportSeconds * time.Second / 2
+
 	g := s.st.Generation(s.last.Pool, s.last.Generation)
 	isRevert := g != nil && g.Trigger == inventory.TriggerRevert
-	return (hasPassed || isRevert) && s.now.Sub(s.last.Since) < judge.RecentSpan
+	age := s.now.Sub(s.last.Since)
+	hasJustReplaced := (hasPassed(s.last.Guard) || isRevert) && age < judge.RecentSpan
+	hasFailedSince := age >= latestSpan && verdict.ReportOf(s.st, s.last.Pool).Latest() == verdict.Bad
+	return hasJustReplaced && !hasFailedSince
 }
 
 // supersedesReleaseBesideStable reports whether a new template takes the place of an unfinished one, and will be compared with the stable

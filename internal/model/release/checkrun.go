@@ -7,8 +7,8 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// A change that sets a check and no template has no rollout to run it, so the leader runs it against the droplets that serve. The result
-// stays apart from that of the release, because the check may be what is wrong. See inventory.CheckRun.
+// A declared check stays open until it passes or is removed. If no rollout runs it, the leader does so against the droplets that serve. The
+// result stays apart from that of the release, because the check may be what is wrong. See inventory.CheckRun.
 
 // checkRun returns the CheckRun of an existing pool after an intent that begins no rollout.
 func (s start) checkRun() *inventory.CheckRun {
@@ -16,27 +16,68 @@ func (s start) checkRun() *inventory.CheckRun {
 		return nil
 	}
 
-	run := s.current.CheckRun
-	var untried []string
-	if run != nil && run.Result == nil {
-		untried = run.Paths
-	}
-	if paths := s.next.ChecksSetSince(s.current, untried); len(paths) > 0 {
-		return &inventory.CheckRun{Paths: paths, IsPending: true}
-	}
-	if run == nil && s.intent.IsRetry && StaysWithFailedChecks(s.st, s.current) {
-		run = &inventory.CheckRun{Paths: checkPaths(s.next)}
-	}
-	if run == nil {
+	run := s.openChecks()
+	set := s.next.ChecksSetSince(s.current, nil)
+	run.Untried = s.next.ChecksSetSince(s.current, run.Untried)
+	run.Failing = slices.DeleteFunc(run.Failing, func(path string) bool { return slices.Contains(set, path) })
+	run.IsPending = run.IsPending || s.intent.IsRetry || len(set) > 0
+	return unlessEmpty(run)
+}
+
+// checkRunDuringRollout returns the CheckRun after an intent that begins a rollout. It keeps the checks that this may leave open.
+func (s start) checkRunDuringRollout() *inventory.CheckRun {
+	if !isJudgedAsFirst(s.next, s.intent) || IsFirstPending(s.next) {
 		return nil
 	}
 
-	paths := slices.DeleteFunc(checkPaths(s.next), func(path string) bool { return !slices.Contains(run.Paths, path) })
-	if len(paths) == 0 {
+	run := s.openChecks()
+	run.IsPending = false
+	switch {
+	case s.intent.Kind == Revert: // the rejected change has set them, and they stay
+		run.Untried = keepDeclared(s.next, slices.Concat(run.Untried, s.last.NewChecks))
+	case !s.isRollback() && serving.IsInMaintenance(s.next): // the rollout cannot run them
+		run.Untried = checkPaths(s.next)
+	}
+	return unlessEmpty(run)
+}
+
+// openChecks returns the checks that the pool has yet to pass, without those that the intent removes.
+func (s start) openChecks() (run inventory.CheckRun) {
+	stored := s.current.CheckRun
+	isPassedByRollout := hasPassed(s.last.Guard) && s.last.Guard.Basis == inventory.BasisChecks
+	switch {
+	case stored != nil && stored.Generation == s.last.Generation:
+		run = *stored
+	case StaysWithFailedChecks(s.st, s.current):
+		run.Failing = checkPaths(s.current)
+	case stored != nil && !isPassedByRollout:
+		run = *stored
+	}
+
+	run.Generation = s.last.Generation
+	run.Untried = keepDeclared(s.next, run.Untried)
+	run.Failing = keepDeclared(s.next, run.Failing)
+	return run
+}
+
+func unlessEmpty(run inventory.CheckRun) *inventory.CheckRun {
+	if len(run.Untried)+len(run.Failing) == 0 {
 		return nil
 	}
-	isRetried := s.intent.IsRetry && !hasPassed(run.Result)
-	return &inventory.CheckRun{Paths: paths, IsPending: run.IsPending || isRetried, Result: run.Result}
+	return &run
+}
+
+// requiredPaths returns the checks that decide a run's result. Those that failed before only warn while others have their first run.
+func requiredPaths(run *inventory.CheckRun) []string {
+	if len(run.Untried) > 0 {
+		return run.Untried
+	}
+	return run.Failing
+}
+
+// keepDeclared returns those of some paths that a pool checks.
+func keepDeclared(p *inventory.Pool, paths []string) []string {
+	return slices.DeleteFunc(checkPaths(p), func(path string) bool { return !slices.Contains(paths, path) })
 }
 
 func checkPaths(p *inventory.Pool) (paths []string) {
@@ -72,13 +113,8 @@ func CheckRunResult(run *inventory.CheckRun) *inventory.GuardResult {
 	}
 }
 
-// HasCheckRunFailed reports whether the last result of a pool's CheckRun is a failure.
-func HasCheckRunFailed(p *inventory.Pool) bool {
-	return p.CheckRun != nil && hasFailedChecks(p.CheckRun.Result)
-}
-
 // StaysWithFailedChecks reports whether a pool's rollout has completed although a declared check failed, as it does if the pool was down
-// before, and the checks have not passed since. Rollbacks, first releases and new outages have results of their own.
+// before. Rollbacks, first releases and new outages have results of their own.
 func StaysWithFailedChecks(st *inventory.State, p *inventory.Pool) bool {
 	r := CurrentRollout(st, p)
 	if r.Phase != inventory.RolloutComplete || !hasFailedChecks(r.Guard) {
@@ -88,6 +124,5 @@ func StaysWithFailedChecks(st *inventory.State, p *inventory.Pool) bool {
 	first, _ := FirstResult(st, p)
 	isFirst := IsFirstPending(p) || first != nil
 	hasOwnResult := isFirst || IsRollback(st, r) || EndedInOutage(r)
-	hasPassedSince := p.CheckRun != nil && hasPassed(p.CheckRun.Result)
-	return !hasOwnResult && !hasPassedSince && len(p.RolloutChecks()) > 0
+	return !hasOwnResult && len(p.RolloutChecks()) > 0
 }

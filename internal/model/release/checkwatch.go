@@ -8,6 +8,7 @@ import (
 
 	"github.com/doproxy/doproxy/internal/model/judge"
 	"github.com/doproxy/doproxy/internal/model/probing"
+	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -32,7 +33,7 @@ func (w *CheckWatch) Observe(st *inventory.State, p *inventory.Pool, now time.Ti
 	if !IsCheckRunDue(st, p) {
 		return nil
 	}
-	subject := fmt.Sprint(p.Created, CurrentRollout(st, p).Generation, p.RolloutChecks(), p.CheckRun.Paths)
+	subject := fmt.Sprint(p.Created, CurrentRollout(st, p).Generation, p.RolloutChecks(), requiredPaths(p.CheckRun))
 	if w == nil || w.subject != subject {
 		return &CheckWatch{subject: subject, began: now}
 	}
@@ -45,9 +46,10 @@ func (w *CheckWatch) Observe(st *inventory.State, p *inventory.Pool, now time.Ti
 // Advance judges the checks, and returns their next probes or what to store of their result.
 func (w *CheckWatch) Advance(st *inventory.State, p *inventory.Pool, now time.Time) FirstStep {
 	rules := firstRules(p)
-	results, excused := requireOnly(p.CheckRun.Paths, w.series.Results())
-	if ready := lastRecovery(results, w.began.Add(rules.ReadyTime)); !ready.IsZero() {
+	results, excused := requireOnly(requiredPaths(p.CheckRun), w.series.Results())
+	if ready := lastRecovery(results, lastServed(st, p).Add(rules.ReadyTime)); !ready.IsZero() {
 		results = slices.DeleteFunc(results, func(r probing.Result) bool { return r.Sent.Before(ready) })
+		rules.MinTime += ready.Add(AnalysisInterval).Sub(w.began)
 	}
 
 	e := judge.Evidence{Began: w.began, Probes: probing.Summarize(results), IsProbing: len(results) == 0}
@@ -61,8 +63,35 @@ func (w *CheckWatch) Advance(st *inventory.State, p *inventory.Pool, now time.Ti
 
 	w.concluded = p.Mod
 	next := *p
-	next.CheckRun = concludeRun(p.CheckRun.Paths, result, e.Probes.Failure)
-	return FirstStep{Writes: Writes{Pool: &next}}
+	next.CheckRun = concludeRun(*p.CheckRun, result, e.Probes.Failure, excused)
+	next.CheckRun.Generation = CurrentRollout(st, p).Generation
+	return FirstStep{Writes: Writes{Pool: &next, Rollout: verifyRollout(st, &next)}}
+}
+
+// lastServed returns when the last of a pool's droplets began to serve.
+func lastServed(st *inventory.State, p *inventory.Pool) (last time.Time) {
+	for _, d := range firstTargets(st, p) {
+		last = timing.Later(last, d.Served)
+	}
+	return last
+}
+
+// verifyRollout returns a pool's rollout with the result of its CheckRun, if that has passed the checks that the rollout had failed or
+// could not run. Otherwise it returns nil.
+func verifyRollout(st *inventory.State, p *inventory.Pool) *inventory.Rollout {
+	stored := st.Rollouts.Get(p.Name)
+	haveAllPassed := hasPassed(p.CheckRun.Result) && len(p.CheckRun.Failing) == 0
+	if !haveAllPassed || stored == nil || stored.Guard == nil {
+		return nil
+	}
+	hadNoEvidence := stored.Guard.Verdict == inventory.VerdictInconclusive && stored.Guard.Basis == ""
+	if !hadNoEvidence && !StaysWithFailedChecks(st, p) {
+		return nil
+	}
+
+	next := *stored
+	next.Guard = p.CheckRun.Result
+	return &next
 }
 
 // requireOnly returns a copy of results in which only the checks of some paths can fail, and the last failure of another, or nil.
@@ -86,25 +115,35 @@ func requireOnly(paths []string, results []probing.Result) (counted []probing.Re
 	return counted, excused
 }
 
-// concludeRun returns the record of a run that has ended. failure is that of its last probe that failed, or nil.
-func concludeRun(paths []string, result judge.Result, failure error) *inventory.CheckRun {
-	run := &inventory.CheckRun{Paths: paths, Result: &inventory.GuardResult{Basis: result.Basis, Message: result.Message}}
-	switch {
-	case result.Verdict == judge.Verified:
-		run.Result.Verdict = inventory.VerdictPassed
-		return run
-	case result.Basis == "":
+// concludeRun returns a run with its result. failure and excused are the last failures of its required and its other checks, or nil.
+func concludeRun(run inventory.CheckRun, result judge.Result, failure, excused error) *inventory.CheckRun {
+	run.IsPending = false
+	run.Result = &inventory.GuardResult{Verdict: inventory.VerdictPassed, Basis: result.Basis, Message: result.Message}
+	if result.Basis == "" {
 		run.Result.Verdict = inventory.VerdictInconclusive
 		run.Result.Message = "the declared checks have not run, because the pool cannot be probed, as in maintenance mode"
-		return run
+		return &run
 	}
 
-	run.Result.Verdict = inventory.VerdictFailed
-	if failed, areChecks := errors.AsType[verdict.ChecksError](failure); areChecks {
-		run.Paths = nil
-		for _, c := range failed {
-			run.Paths = append(run.Paths, c.Path)
+	failing := failedPaths(excused)
+	if result.Verdict != judge.Verified {
+		run.Result.Verdict = inventory.VerdictFailed
+		own := failedPaths(failure)
+		if len(own) == 0 { // the probes failed as a whole
+			own = requiredPaths(&run)
 		}
+		failing = append(failing, own...)
 	}
-	return run
+	run.Untried = nil
+	run.Failing = failing
+	return &run
+}
+
+// failedPaths returns the paths of the checks in a probe's failure, which may be nil.
+func failedPaths(failure error) (paths []string) {
+	failed, _ := errors.AsType[verdict.ChecksError](failure)
+	for _, c := range failed {
+		paths = append(paths, c.Path)
+	}
+	return paths
 }

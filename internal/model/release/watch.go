@@ -81,7 +81,7 @@ type Watch struct {
 func (w *Watch) Observe(st *inventory.State, p *inventory.Pool, now time.Time) *Watch {
 	r := CurrentRollout(st, p)
 	serving := servingNew(st, r)
-	subject := Period(r)
+	subject := fmt.Sprint(Period(r), p.RolloutChecks()) // earlier probes say nothing about other checks
 	if r.Phase == inventory.RolloutComplete { // each replacement may boot another build of the image
 		subject = fmt.Sprint(r.Generation, serving)
 	}

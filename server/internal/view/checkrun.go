@@ -11,26 +11,26 @@ import (
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// withCheckRun makes the steps of a request wait for a pool's pending checks, if the request sets them or may repeat one that failed them.
-// Any other request only gets a warning of their last failure.
+// withCheckRun makes the steps of a request wait for a pool's pending checks, if the request sets them, ends the maintenance that kept
+// them from running, or may repeat one that failed them. Any other request only gets a warning of their last failure.
 func withCheckRun(steps []change.Step, st *inventory.State, p *inventory.Pool, asked change.Request, res *pb.PoolChange) []change.Step {
 	if !release.IsCheckRunPending(p) {
 		return steps
 	}
 
-	setsChecks := changesField(res, "rollout.checks") && p.CheckRun.Result == nil
 	mayRepeat := !asked.HasChanges && !asked.IsOutsideTrial
 	if asked.IsDeploy { // it cannot have set a check
 		mayRepeat = mayRepeat && release.StaysWithFailedChecks(st, p)
 	}
-	if setsChecks || mayRepeat {
+	mayBeFirstRun := changesField(res, "rollout.checks") || changesField(res, "backend.maintenance")
+	if isFirstRun := mayBeFirstRun && len(p.CheckRun.Untried) > 0; isFirstRun || mayRepeat {
 		return markApply(steps, p.Name, func(step *change.Step) { step.AwaitsChecks = true })
 	}
-	if !release.HasCheckRunFailed(p) {
+	if len(p.CheckRun.Failing) == 0 {
 		return steps
 	}
 	text := fmt.Sprintf("%s: the declared check of %s failed when it last ran, and a new image must pass it", p.Name,
-		strings.Join(p.CheckRun.Paths, " and "))
+		strings.Join(p.CheckRun.Failing, " and "))
 	return append(steps, change.Step{Kind: change.Warning, Pool: p.Name, Subject: text})
 }
 
