@@ -53,6 +53,10 @@ var knownUndone = []KnownMistake{
 		Reason: "A canary's warm-up is 30 s, unless backend.slow_start extends it.",
 	},
 	{
+		Mistake: Undone, Kinds: []Kind{Canary}, Situations: []string{"0.5% errors, independent"},
+		Reason: "A canary that has more of the site's errors by chance can reach no verdict.",
+	},
+	{
 		Mistake: Undone, Situations: existingErrors,
 		Reason: "Errors that the site had before can gather on the new side by chance, and few requests cannot show that.",
 	},
@@ -115,6 +119,10 @@ var knownKept = []KnownMistake{
 		Reason: "Clients' failures undo neither a route move nor a backend change on one node.",
 	},
 	{
+		Mistake: Kept, Situations: []string{"all 500 over an old side that fails 20%"}, Rates: []float64{0},
+		Reason: "By chance, the old side can fail four of its five first probes, and then counts as failing too.",
+	},
+	{
 		Mistake: Kept, Situations: []string{"leaks connections"},
 		Reason: "The release fails only after its rollout has completed.",
 	},
@@ -140,5 +148,10 @@ var knownPages = []KnownMistake{
 	{
 		Mistake: MissedPage, Situations: []string{"API hangs, clients leave after 5 s"}, Kinds: []Kind{Deploy, RouteMove},
 		Reason: "A hang at one path only warns while the probe passes.",
+	},
+	{
+		Mistake: MissedPage, Kinds: []Kind{NoChange}, Rates: quiet,
+		Situations: []string{"pool hangs, clients request orders", "pool hangs, clients request events", "API hangs at three paths"},
+		Reason:     "Abandoned requests count only once a hang is confirmed, so a quiet site can take up to four minutes to page.",
 	},
 }
