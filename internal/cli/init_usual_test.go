@@ -25,7 +25,7 @@ func TestInitTakesTheHealthcheck(t *testing.T) {
 		"script":       {with("CMD node check.js"), noted},
 		"another port": {with("CMD curl localhost:9000/healthz"), noted},
 		"secret":       {with("CMD curl localhost:3000/up?token=canary"), "!canary"},
-		"only port":    {appFiles{"Dockerfile": "FROM a\nHEALTHCHECK CMD curl localhost:81/healthz"}, "port: 81 "},
+		"only port":    {appFiles{"Dockerfile": "FROM a\nHEALTHCHECK CMD curl localhost:81/healthz"}, "!port: 81 "},
 		"overridden":   {withKamal, "health_path: /up "},
 	})
 }

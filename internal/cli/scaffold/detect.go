@@ -39,7 +39,9 @@ type App struct {
 	// UsesSocketIO means that the main pool needs sticky sessions.
 	UsesSocketIO bool
 
-	warnings []string
+	// isPortDeclared means that Port is from the user or from a file, and is no default.
+	isPortDeclared bool
+	warnings       []string
 }
 
 // Detect completes the application from Source and the files in its folder. It returns warnings about what will not work, and what it
@@ -100,7 +102,8 @@ func portOfCommand(line string) uint16 {
 	return manifest.ParsePort(m[1])
 }
 
-// choosePort takes the first port that is known, and warns if the application may listen on another.
+// choosePort takes the first port that is known, and warns if the application may listen on another. A health check's port is no
+// source, because it may be a management port, which must not become public.
 func (a *App) choosePort(image *image) {
 	file := cmp.Or(a.Source.Files...)
 	command := a.Source.Main.Command.Line()
@@ -119,8 +122,7 @@ func (a *App) choosePort(image *image) {
 		a.warnf("%s exposes the ports %v: using %d; change port in the file if another one serves HTTP", image.file, exposed, exposed[0])
 	}
 	offer(cmp.Or(exposed...), "from the "+image.file)
-	checked, _ := image.healthURL(0)
-	offer(checked, "from the "+image.file)
+	a.isPortDeclared = a.Port != 0
 	offer(a.Framework.Port, "the default of "+a.Framework.Name)
 	offer(a.Source.DefaultPort, "which the application gets in PORT")
 

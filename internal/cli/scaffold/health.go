@@ -8,27 +8,40 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/scaffold/manifest"
 )
 
-// healthURL returns the port and the path that HEALTHCHECK requests, or zeros. appPort is the value of PORT, or zero if it is unknown.
-func (s *stage) healthURL(appPort uint16) (port uint16, path string) {
-	return manifest.ParseHealthCommand(os.Expand(s.healthcheck, func(name string) string {
+// healthCheck returns what HEALTHCHECK requests. appPort is the value of PORT, or zero if it is unknown.
+func (s *stage) healthCheck(appPort uint16) manifest.HealthCheck {
+	port, path := manifest.ParseHealthCommand(os.Expand(s.healthcheck, func(name string) string {
 		reference := "${" + name + "}"
 		if appPort != 0 && portVariable.MatchString(reference) {
 			return strconv.Itoa(int(appPort))
 		}
 		return cmp.Or(s.expand(reference), reference)
 	}))
+	return manifest.HealthCheck{Setting: "HEALTHCHECK", Port: port, Path: path}
 }
 
 // chooseHealthPath prefers the other tool's path to the Dockerfile's, and that to the framework's. It needs the port.
 func (a *App) chooseHealthPath(image *image) {
-	a.HealthPath = cmp.Or(a.Source.HealthPath, a.Framework.HealthPath)
-	if a.Source.HealthPath != "" || image.healthcheck == "" {
-		return
+	if a.Source.Health.Path != "" {
+		a.HealthPath = a.usablePath(a.Source.Health)
 	}
-	port, path := image.healthURL(a.Port)
-	if path == "" || port != a.Port { // a droplet publishes only one port
-		a.Source.Notes.AddHealthCheck("HEALTHCHECK")
-		return
+	if a.HealthPath == "" && image.healthcheck != "" {
+		a.HealthPath = a.usablePath(image.healthCheck(a.Port))
 	}
-	a.HealthPath = path
+	a.HealthPath = cmp.Or(a.HealthPath, a.Framework.HealthPath)
+}
+
+// usablePath returns the path of a check that requests the pool's port, which is the only one that a droplet publishes. It notes any
+// other check, and returns "".
+func (a *App) usablePath(check manifest.HealthCheck) string {
+	hasOtherPort := check.Port != 0 && check.Port != a.Port
+	if check.Path != "" && !hasOtherPort {
+		return check.Path
+	}
+
+	a.Source.Notes.AddHealthCheck(check.Setting)
+	if hasOtherPort && !a.isPortDeclared {
+		a.warnf("%s requests port %d, which may be a management port: set port to it only if it serves the site", check.Setting, check.Port)
+	}
+	return ""
 }

@@ -79,7 +79,7 @@ func (r *reader) readAppService(root, service *node) {
 	r.UsesHTTP2 = service.at("protocol").take() == "HTTP2"
 	check := service.at("health_check")
 	if port := check.at("port"); port == nil || ParsePort(port.peek()) == r.Port {
-		r.HealthPath = cmp.Or(check.at("http_path"), check.at("path")).takeValid("url_path")
+		r.Health.Path = cmp.Or(check.at("http_path"), check.at("path")).takeValid("url_path")
 	}
 
 	for _, domain := range root.at("domains").list() {

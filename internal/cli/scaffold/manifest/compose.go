@@ -3,10 +3,13 @@ package manifest
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/doproxy/doproxy/inventory/secret"
 )
 
 var (
@@ -174,34 +177,48 @@ func (r *reader) readComposeHealth(check *node) {
 	}
 	for _, word := range check.at("test").list() {
 		if port, healthPath := ParseHealthCommand(word.value); healthPath != "" && !word.isComputed {
-			r.Port = port
-			r.HealthPath = healthPath
+			r.Health = HealthCheck{Path: healthPath, Port: port, Setting: secret.Hide(check.path)}
 			check.ignoreKeys("test")
 		}
 	}
 }
 
-// readComposePorts takes the container's port for HTTP: that of the health check, that in PORT, 80, or the first.
+// debuggerPorts are the usual ports of the debuggers of Go, Java, Python and Node.js.
+var debuggerPorts = []uint16{2345, 5005, 5678, 9229}
+
+// readComposePorts takes the container's port for HTTP.
 func (r *reader) readComposePorts(service *node) {
 	entries := slices.Concat(service.at("ports").list(), service.at("expose").list())
 	var ports []uint16
 	for _, entry := range entries {
-		ports = append(ports, containerPort(entry))
+		if port := containerPort(entry); port != 0 && !slices.Contains(ports, port) {
+			ports = append(ports, port)
+		}
 	}
-
-	for _, port := range append([]uint16{r.Port, ParsePort(r.variables["PORT"].value), 80}, ports...) {
-		i := slices.Index(ports, port)
-		if port == 0 || i < 0 {
-			continue
-		}
-		if r.HealthPath != "" && port != r.Port { // a droplet publishes only one port
-			r.HealthPath = ""
-			r.reject(service.at("healthcheck"), fixHealth)
-		}
-		r.Port = port
-		entries[i].ignore()
+	if len(ports) == 0 {
 		return
 	}
+
+	r.Port = r.chooseComposePort(service, ports)
+	entries[slices.IndexFunc(entries, func(entry *node) bool { return containerPort(entry) == r.Port })].ignore()
+}
+
+// chooseComposePort returns the one of a service's ports that is in PORT, or 80, or the first that is not a debugger's.
+func (r *reader) chooseComposePort(service *node, ports []uint16) uint16 {
+	for _, port := range []uint16{ParsePort(r.variables["PORT"].value), 80} {
+		if slices.Contains(ports, port) {
+			return port
+		}
+	}
+
+	likely := slices.DeleteFunc(slices.Clone(ports), func(port uint16) bool { return slices.Contains(debuggerPorts, port) })
+	if len(likely) == 0 { // an application may have such a number too
+		likely = ports
+	}
+	if len(likely) > 1 {
+		r.warn(service, fmt.Sprintf("has the ports %v: using %d; change port in the file if another one serves HTTP", ports, likely[0]))
+	}
+	return likely[0]
 }
 
 // isPublished reports whether a service publishes a container's port on all of the host's addresses.

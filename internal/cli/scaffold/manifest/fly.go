@@ -114,8 +114,8 @@ func (r *reader) readFlyService(root, web *node) {
 		}
 	}
 	for _, check := range checks {
-		r.HealthPath = check.at("path").takeValid("url_path")
-		if r.HealthPath != "" {
+		r.Health.Path = check.at("path").takeValid("url_path")
+		if r.Health.Path != "" {
 			check.ignoreKeys("type", "port", "processes")
 			return
 		}

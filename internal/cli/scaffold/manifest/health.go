@@ -8,6 +8,14 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
+// HealthCheck is the request with which another tool checks the application.
+type HealthCheck struct {
+	Path string // empty if a pool cannot use the check
+	// Port is zero for the application's port. Setting names the check if it has a port of its own.
+	Port    uint16
+	Setting string
+}
+
 var localURL = regexp.MustCompile(`(?:localhost|127\.0\.0\.1|0\.0\.0\.0)(?::(\d+))?(/[^\s"'|;)>\\` + "`]*)")
 
 // ParseHealthCommand returns the port and the path of the local URL that a command requests, or zeros if a pool cannot use it.
@@ -19,7 +27,10 @@ func ParseHealthCommand(line string) (port uint16, path string) {
 	if strings.Contains(m[2], "$") || inventory.Checks["url_path"](m[2]) != "" {
 		return 0, ""
 	}
-	return ParsePort(cmp.Or(m[1], "80")), m[2]
+	if port = ParsePort(cmp.Or(m[1], "80")); port == 0 {
+		return 0, ""
+	}
+	return port, m[2]
 }
 
 // AddHealthCheck notes a health check that was not converted.

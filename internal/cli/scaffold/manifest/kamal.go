@@ -143,13 +143,17 @@ func (r *reader) takeKamalRole(name string, role *node) Process {
 	return Process{Name: name, Count: len(hosts.list()), Command: takeWithEntrypoint(role.at("options", "entrypoint"), role.at("cmd"))}
 }
 
-// readKamalProxy takes the port, the health path and the domains. Kamal 1 had the first two in its own healthcheck section.
+// readKamalProxy takes the port, the health path and the domains. Kamal 1 has its own healthcheck section, whose port is only the
+// check's: requests go to the port that the image exposes.
 func (r *reader) readKamalProxy(root, role *node) {
 	setting := func(keys ...string) *node { return cmp.Or(role.at("proxy").at(keys...), root.at("proxy").at(keys...)) }
 	isVersion1 := root.at("traefik") != nil || root.at("healthcheck") != nil
-	switch port := cmp.Or(setting("app_port"), root.at("healthcheck", "port")); {
+	checkedPort := root.at("healthcheck", "port")
+	switch port := setting("app_port"); {
 	case port != nil:
 		r.Port = port.takePort()
+	case checkedPort != nil:
+		r.Health = HealthCheck{Port: checkedPort.takePort(), Setting: checkedPort.path}
 	case isVersion1:
 		r.DefaultPort = 3000
 	default:
@@ -157,9 +161,9 @@ func (r *reader) readKamalProxy(root, role *node) {
 	}
 
 	r.TimeoutSeconds = setting("response_timeout").takeCount()
-	r.HealthPath = "/up"
+	r.Health.Path = "/up"
 	if check := cmp.Or(setting("healthcheck", "path"), root.at("healthcheck", "path")); check != nil {
-		r.HealthPath = check.takeValid("url_path")
+		r.Health.Path = check.takeValid("url_path")
 	}
 	for _, hosts := range cmp.Or(setting("hosts"), setting("host")).list() {
 		for host := range strings.FieldsSeq(strings.ReplaceAll(hosts.take(), ",", " ")) {

@@ -26,7 +26,7 @@ type Manifest struct {
 	Port     uint16
 	// DefaultPort applies if no other file has a port.
 	DefaultPort uint16
-	HealthPath  string
+	Health      HealthCheck
 	Domains     []string
 	UsesHTTP2   bool
 	// TimeoutSeconds is how long a response may take, or zero.

@@ -102,8 +102,8 @@ func (r *reader) sortVariables() {
 			r.Notes.Add(fixAddress, name)
 		}
 	}
-	if r.repeatsSecret(r.HealthPath) {
-		r.HealthPath = ""
+	if r.repeatsSecret(r.Health.Path) {
+		r.Health.Path = ""
 		r.Notes.Add(fixHealth, "the health path")
 	}
 }
