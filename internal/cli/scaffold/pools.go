@@ -43,6 +43,7 @@ func (a *App) planPools(image *image) {
 		examples = []manifest.Process{exampleWorker}
 	}
 	a.noteAssumptions(image, release, workers)
+	a.noteCommands(image)
 
 	a.Main = a.planPool(image, a.Source.Main, release, a.Source.Jobs)
 	if !a.Source.IsWorker {
@@ -81,6 +82,28 @@ func (a *App) noteAssumptions(image *image, release manifest.Command, workers []
 	if image.file == "" && len(a.Source.Files) > 0 {
 		a.Source.Notes.Add("unknown without a Dockerfile: for an image from buildpacks, set entrypoint: [launcher] beside each command",
 			"the image's entrypoint")
+	}
+}
+
+// noteCommands notes the converted commands that may not work on a droplet.
+func (a *App) noteCommands(image *image) {
+	source := &a.Source
+	note := func(what string, c manifest.Command) {
+		source.NoteHostsIn(what, image.commandLine(c))
+		if c.MayNeedBash() {
+			source.Notes.Add("may need Bash, because not every sh has `wait -n` and pipefail: change sh to bash if the image has it", what)
+		}
+	}
+
+	note("the command of "+cmp.Or(source.Main.Name, a.Name), source.Main.Command)
+	if !source.Release.IsEmpty() {
+		note("the release command", source.Release)
+	}
+	for _, worker := range source.Workers {
+		note("process "+worker.Name, worker.Command)
+	}
+	for _, job := range source.Jobs {
+		note("job "+job.Name, job.Command)
 	}
 }
 

@@ -33,6 +33,23 @@ func (c Command) Line() string {
 // HasSecret reports whether the command seems to have a secret in it.
 func (c Command) HasSecret() bool { return hasSecret(c.Line()) }
 
+// MayNeedBash reports whether the command's script has an option that BusyBox's sh accepts, and some versions of Debian's reject.
+func (c Command) MayNeedBash() bool {
+	file, err := parseScript(c.Script)
+	if err != nil {
+		return false
+	}
+
+	found := false
+	syntax.Walk(file, func(n syntax.Node) bool {
+		if call, isCall := n.(*syntax.CallExpr); isCall && bashOption.MatchString(strings.Join(lists.Map(call.Args, (*syntax.Word).Lit), " ")) {
+			found = true
+		}
+		return !found
+	})
+	return found
+}
+
 // After returns the arguments that run the command after some words, such as those of an entrypoint.
 func (c Command) After(words []string) []string {
 	if c.Script == "" {
@@ -45,6 +62,7 @@ var (
 	plainWord      = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
 	startsShell    = regexp.MustCompile(`^(\S*/)?(ba|da|a)?sh\s+(-\w+\s+)*-\w*c\s+["']`)
 	bashCommand    = regexp.MustCompile(`(^|[;&|(\n]|\b(if|then|while|until|do))\s*(source|\[\[)\s`)
+	bashOption     = regexp.MustCompile(`^wait -n\b|^set .*\bpipefail\b`)
 	escape         = regexp.MustCompile(`\\(.)`)
 	escapeInQuotes = regexp.MustCompile("\\\\([$`\"\\\\])")
 )

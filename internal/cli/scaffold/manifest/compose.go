@@ -35,6 +35,7 @@ func (r *reader) readCompose(text string) error {
 
 	r.Build = r.serviceBuild(main)
 	r.Main = r.takeService(main)
+	r.hosts = append(r.hosts, main.key)
 	r.variables = r.takeVariables(main.at("environment"))
 	r.readComposeHealth(main.at("healthcheck"))
 	r.readComposePorts(main)
@@ -72,7 +73,11 @@ func programOf(service *node) string {
 	if service.at("build") != nil {
 		return service.key
 	}
-	name, _, _ := strings.Cut(path.Base(service.at("image").peek()), ":")
+	image := service.at("image").peek()
+	if strings.Contains(image, "/mssql/") { // SQL Server's image is only called "server"
+		return "mssql"
+	}
+	name, _, _ := strings.Cut(path.Base(image), ":")
 	return name
 }
 

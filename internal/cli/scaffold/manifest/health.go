@@ -16,11 +16,20 @@ type HealthCheck struct {
 	Setting string
 }
 
-var localURL = regexp.MustCompile(`(?:localhost|127\.0\.0\.1|0\.0\.0\.0)(?::(\d+))?(/[^\s"'|;)>\\` + "`]*)")
+const (
+	localAddress = `(?:localhost|127\.0\.0\.1|0\.0\.0\.0)(?::(\d+))?`
+	urlEnd       = `\s"'|;)>\\` + "`"
+)
+
+var (
+	localURL = regexp.MustCompile(localAddress + `(/[^` + urlEnd + `]*)`)
+	// localOrigin matches a URL without a path. Only its scheme tells it from the host of another protocol.
+	localOrigin = regexp.MustCompile(`(http://` + localAddress + `)($|[` + urlEnd + `])`)
+)
 
 // ParseHealthCommand returns the port and the path of the local URL that a command requests, or zeros if a pool cannot use it.
 func ParseHealthCommand(line string) (port uint16, path string) {
-	m := localURL.FindStringSubmatch(line)
+	m := localURL.FindStringSubmatch(localOrigin.ReplaceAllString(line, "${1}/${3}"))
 	if m == nil || hasSecret(line) {
 		return 0, ""
 	}

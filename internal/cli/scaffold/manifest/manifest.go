@@ -46,6 +46,9 @@ type Manifest struct {
 	IsPrivate bool
 	// Warnings are about what was converted, but may do harm in production.
 	Warnings []string
+
+	// hosts are the names by which the other tool's containers reach each other.
+	hosts []string
 }
 
 // Build says how the image is built. Paths are relative to the application's folder, and empty for Docker's defaults.

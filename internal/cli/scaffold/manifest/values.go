@@ -32,7 +32,8 @@ func CheckDomain(domain string) string {
 }
 
 // datastore matches the images, programs and add-ons of databases and queues.
-var datastore = regexp.MustCompile(`postgres|postgis|pgvector|timescale|mysql|mariadb|mongo|redis|valkey|kafka|opensearch|elasticsearch`)
+var datastore = regexp.MustCompile(`postgres|postgis|pgvector|timescale|mysql|mariadb|mssql|azure-sql|` +
+	`mongo|redis|valkey|kafka|opensearch|elasticsearch`)
 
 // fixForService says how to replace a service that is not the application.
 func fixForService(image string) string {

@@ -65,12 +65,26 @@ func (r *reader) noteOwnVariables(process string, own variables) {
 	}
 }
 
-// noteReferences notes the variables that have the host name of another container.
+// noteReferences notes the variables that have the host name of another container, and keeps it for NoteHostsIn.
 func (r *reader) noteReferences(host string) {
+	r.hosts = append(r.hosts, host)
 	inAddress := regexp.MustCompile(`(//|@)` + regexp.QuoteMeta(host) + `($|[:/])|^` + regexp.QuoteMeta(host) + `:\d`)
 	for name, v := range lists.ByKey(r.variables) {
 		if inAddress.MatchString(v.value) || (v.value == host && hostVariable.MatchString(name)) {
 			r.Notes.Add(fixAddress, name)
+		}
+	}
+}
+
+// hostInCommand matches the ways in which a command line names HOST: in a URL or Bash's /dev/tcp, with a port, or in an option or variable.
+const hostInCommand = `(//|@|/dev/tcp/)HOST($|[:/\s"';])|(^|[\s="'])HOST[: ]\d{2,5}\b|(\s-h|(?i:host|hostname))[ =]["']?HOST($|[\s"';])`
+
+// NoteHostsIn notes a command if its line has the host name of one of the other tool's containers.
+func (m *Manifest) NoteHostsIn(what, line string) {
+	for _, host := range m.hosts {
+		pattern := strings.ReplaceAll(hostInCommand, "HOST", regexp.QuoteMeta(host))
+		if host != "" && regexp.MustCompile(pattern).MatchString(line) {
+			m.Notes.Add(fixAddress, what)
 		}
 	}
 }
