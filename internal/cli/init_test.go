@@ -92,7 +92,11 @@ func TestInitOverwritesNothing(t *testing.T) {
 	if err := os.Symlink("elsewhere.yml", "link.yml"); err != nil {
 		t.Fatal(err)
 	}
-	b.want(ExitOK, "Wrote pools.yml: pool web runs nginx.\n\nCreate a cluster for it:\n  doproxy launch pools.yml\n"+
+	b.want(ExitOK, "Wrote pools.yml: pool web runs nginx.\n"+
+		"  No port was found: set port in the file, unless the image exposes it.\n"+
+		"  No health path was found: set health_path, unless / responds with 200 to 399.\n"+
+		"  No migration was found: set release_command if the application needs one.\n"+
+		"\nCreate a cluster for it:\n  doproxy launch pools.yml\n"+
 		"Or apply it to a cluster that you have:\n  doproxy apply -f pools.yml\n", "", "init", "--image", "nginx")
 	before := folderContents(t)
 	if got := before["doproxy.schema.json"]; got != "{}" {

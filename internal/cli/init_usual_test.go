@@ -113,3 +113,20 @@ func TestInitReadsNoHugeFile(t *testing.T) {
 		"Procfile":   {appFiles{"Procfile": huge}, "Procfile: it is larger than 1 MiB"},
 	})
 }
+
+func TestInitSaysWhatItDidNotFind(t *testing.T) {
+	const port, health, migration = "No port was found", "No health path was found", "No migration was found"
+	unknown := appFiles{"pom.xml": "<project/>"}
+	worker := appFiles{"Procfile": "worker: a"}
+	checkInit(t, map[string]initCase{
+		"no port":              {unknown, port},
+		"no health path":       {unknown, health},
+		"no migration":         {unknown, migration},
+		"port":                 {appFiles{"Dockerfile": "FROM a\nEXPOSE 80"}, "!" + port},
+		"health path":          {kamalWith(""), "!" + health},
+		"migration":            {appFiles{"Procfile": "web: a\nrelease: b"}, "!" + migration},
+		"migration in a note":  {djangoWith("Procfile", "web: a"), "!" + migration},
+		"worker's port":        {worker, "!" + port},
+		"worker's health path": {worker, "!" + health},
+	})
+}

@@ -76,11 +76,8 @@ func initFacts(app *scaffold.App) (facts []string) {
 	} else if framework.Name != "" {
 		facts = append(facts, "It has the usual settings of "+framework.Name)
 	}
-	isRecognized := len(facts) > 0
 	if source.IsWorker {
 		facts = append(facts, "It is a worker and gets no requests, because no web process was found")
-	} else if isRecognized && app.Port == 0 {
-		facts = append(facts, "No port was found: set port in the file, unless the image exposes it")
 	}
 	if app.PortSource != "" {
 		facts = append(facts, fmt.Sprintf("The port is %d, %s", app.Port, app.PortSource))
@@ -97,5 +94,20 @@ func initFacts(app *scaffold.App) (facts []string) {
 	if framework.Secret != "" && len(source.Secrets) == 0 {
 		facts = append(facts, fmt.Sprintf("%s needs secrets such as %s: set secrets_file in the file", framework.Name, framework.Secret))
 	}
-	return facts
+	return append(facts, initGaps(app)...)
+}
+
+// initGaps names the usual settings that no file had.
+func initGaps(app *scaffold.App) (gaps []string) {
+	if !app.Source.IsWorker && app.Port == 0 {
+		gaps = append(gaps, "No port was found: set port in the file, unless the image exposes it")
+	}
+	if !app.Source.IsWorker && app.HealthPath == "" {
+		gaps = append(gaps, "No health path was found: set health_path, unless / responds with 200 to 399")
+	}
+	// A framework's migration is in the file or in a note.
+	if len(app.Main.ReleaseCommand) == 0 && app.Framework.ReleaseCommand == nil {
+		gaps = append(gaps, "No migration was found: set release_command if the application needs one")
+	}
+	return gaps
 }
