@@ -46,7 +46,12 @@ func describeListeners(sockets []unit.Socket, port uint16) string {
 		return ""
 	}
 	if i := slices.IndexFunc(loopback, hasPort); i >= 0 {
-		return fmt.Sprintf("the container listens only on %s; %s", loopback[i], bindFix)
+		if len(reachable) == 0 {
+			return fmt.Sprintf("the container listens only on %s; %s", loopback[i], bindFix)
+		}
+		// The port may be on loopback on purpose, as that of an admin API is.
+		return fmt.Sprintf("the container listens on %s, and has port %d only on %s; change template.container.port, "+
+			"or, if port %d is meant to be public, %s", joinAddresses(reachable), port, loopback[i].Addr(), port, bindFix)
 	}
 	if len(reachable) > 0 {
 		return fmt.Sprintf("the container listens on %s, not on port %d; change template.container.port, or %s",
