@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/internal/container"
@@ -110,8 +111,10 @@ func (in input) reportedBoot(d *inventory.Droplet, o observation) *inventory.Boo
 	boot := &inventory.Boot{State: inventory.BootProgressing, HasExited: s.Restarts > 0}
 	check, isRejected := in.rejectedCheck(d)
 	stray := in.strayListeners(d, o)
+	// A first boot's other users of apt often make a try fail. The unit reports Failed if that lasts.
+	isErrorExpected := s.State == unit.Installing && !in.isNearDeadline(d)
 	switch {
-	case s.Message != "":
+	case s.Message != "" && !isErrorExpected:
 		boot.Message = sanitize(s.Message)
 	case s.State == unit.Installing:
 		boot.Message = "installing the container runtime"
@@ -127,7 +130,9 @@ func (in input) reportedBoot(d *inventory.Droplet, o observation) *inventory.Boo
 		boot.Message = stray
 		boot.ListensElsewhere = true
 	case s.Restarts > 0:
-		boot.Message = fmt.Sprintf("the container exited with code %d%s", s.ExitCode, exitHint(s.ExitCode, o.log))
+		c := in.containerOf(d)
+		hint := cmp.Or(missingProgramHint(c.Entrypoint, c.Command, o.log), exitHint(s.ExitCode, o.log))
+		boot.Message = fmt.Sprintf("the container exited with code %d%s", s.ExitCode, hint)
 	case in.isNearDeadline(d) && s.State != unit.Waiting:
 		boot.Message = "the container is " + sanitize(string(s.State))
 	case s.State == unit.Waiting || d.Boot != nil && in.now.Sub(o.notStarted) < in.startGrace():
@@ -157,6 +162,28 @@ func exitHint(code int, log []string) string {
 		return " (it must be PID 1: set template.container.init to false)"
 	}
 	return exitHints[code]
+}
+
+// programNotFound matches the error of the init process, which does not name the program.
+var programNotFound = regexp.MustCompile(`catatonit.*failed to exec pid1: (No such file or directory|Not a directory)`)
+
+// missingProgramHint names the program that a container could not find, given its log. It returns "" after any other exit.
+func missingProgramHint(entrypoint, command, log []string) string {
+	if !slices.ContainsFunc(log, programNotFound.MatchString) {
+		return ""
+	}
+
+	program := sanitize(cmp.Or(slices.Concat(entrypoint, command)...))
+	name, _, isAssignment := strings.Cut(program, "=")
+	switch {
+	case program == "":
+		return " (the image lacks the program in its ENTRYPOINT or CMD, or that program's interpreter)"
+	case isAssignment: // its value may be a secret
+		return fmt.Sprintf(" (%q is no program: set the variable in env, or start the command with env)", name+"=...")
+	case len(entrypoint) == 0: // only the droplet knows whether the image has one
+		return fmt.Sprintf(" (the image lacks %q, its interpreter, or the program in its ENTRYPOINT)", program)
+	}
+	return fmt.Sprintf(" (the image lacks %q or its interpreter)", program)
 }
 
 func (in input) startGrace() time.Duration {

@@ -98,7 +98,9 @@ func (in input) fromReport(d *inventory.Droplet) (t transition, ok bool) {
 		t, ok = moveTo(r, inventory.ReleaseFailed, d,
 			fmt.Sprintf("the release command was killed on %s after its release_timeout of %s", d.Name, in.timeoutOf(d)))
 	case run.State == unit.ReleaseFailed:
-		t, ok = moveTo(r, inventory.ReleaseFailed, d, fmt.Sprintf("the release command exited with code %d on %s", run.ExitCode, d.Name))
+		c := cmp.Or(in.containerOf(d), new(inventory.Container))
+		hint := missingProgramHint(c.Entrypoint, c.ReleaseCommand, o.log)
+		t, ok = moveTo(r, inventory.ReleaseFailed, d, fmt.Sprintf("the release command exited with code %d on %s%s", run.ExitCode, d.Name, hint))
 	}
 	t.Log = o.log
 	return t, ok
