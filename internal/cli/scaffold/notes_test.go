@@ -15,7 +15,7 @@ func TestCommandThatNamesAnotherServiceIsNoted(t *testing.T) {
 		`command: sh -c 'until pg_isready -h db; do sleep 1; done; serve'`:     true,
 		`command: [dockerize, -wait, "tcp://db:5432", serve]`:                  true,
 		`command: [serve, --database-host=db]`:                                 true,
-		`command: [serve, "postgres://db/shop"]`:                          true,
+		`command: [serve, "postgres://db/shop"]`:                               true,
 		`command: env PGHOST=db serve`:                                         true,
 		`command: sh -c 'rails db:migrate && flask db upgrade && serve db/a'`:  false,
 		`command: [serve, "mydb:5432", "tcp://db.example.com:5432", -h, db-2]`: false,
