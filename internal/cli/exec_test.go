@@ -30,3 +30,16 @@ func TestExecNamesTheChosenDroplet(t *testing.T) {
 		}
 	}
 }
+
+func TestFailedRunExplainsAnAssignment(t *testing.T) {
+	const notice = "no shell sets NAME: to set it, start the command with `env NAME=...`"
+	for line, want := range map[string]bool{
+		"run web -- NAME=1 /app":     true,
+		"run web -- env NAME=1 /app": false,
+		"run web -- --level=1":       false,
+	} {
+		if got := newBench(t).run(strings.Fields(line)...).err; strings.Contains(got, notice) != want {
+			t.Errorf("doproxy %s: got %q, want the notice: %t", line, got, want)
+		}
+	}
+}

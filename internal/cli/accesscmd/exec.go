@@ -2,6 +2,7 @@ package accesscmd
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -67,7 +68,20 @@ func containerCommand(c *session.CLI, isNew bool, cmd *cobra.Command) *cobra.Com
 		if !isNew && req.GetDroplet() == "" { // the command may change the state of this container alone
 			s.Noticef("running on droplet %s only; choose another with --droplet", chosen.GetDroplet())
 		}
-		return runSSH(s, login, chosen.GetDroplet(), strings.Join(script, " "), output.If(needsTerminal, "-tt", "-T"))
+		err = runSSH(s, login, chosen.GetDroplet(), strings.Join(script, " "), output.If(needsTerminal, "-tt", "-T"))
+		if err != nil {
+			explainAssignment(s, args[1])
+		}
+		return err
 	})
 	return cmd
+}
+
+var assignment = regexp.MustCompile(`^([A-Za-z_]\w*)=`)
+
+// explainAssignment says why a command that starts with NAME=value may have failed. An entrypoint may accept it, so it is not rejected.
+func explainAssignment(s *session.Session, program string) {
+	if m := assignment.FindStringSubmatch(program); m != nil {
+		s.Noticef("no shell sets %[1]s: to set it, start the command with `env %[1]s=...`", m[1])
+	}
 }
