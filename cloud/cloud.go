@@ -64,6 +64,9 @@ func IsRefused(err error, status int) bool {
 // DropletLimitFix says what to do when the account has reached its droplet limit.
 const DropletLimitFix = "request a higher limit at https://cloud.digitalocean.com/limits, or delete other droplets"
 
+// TierFix says what to do when a size is above the account's tier.
+const TierFix = "request a higher tier at https://cloud.digitalocean.com/limits"
+
 // IsDropletLimit reports whether the message of a rejected create says that the account is full. DigitalOcean has no id for that, only the
 // message "creating this/these droplet(s) will exceed your droplet limit".
 func IsDropletLimit(message string) bool {

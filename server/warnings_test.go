@@ -62,8 +62,9 @@ func TestWarningsOfUnknownSlugs(t *testing.T) {
 	c.tell(&inventory.Report{Sizes: inventory.Sizes{
 		Prices: map[string]inventory.MicroDollars{"s-1vcpu-1gb": 8930}, VCPUs: map[string]int{"s-1vcpu-1gb": 1}, Regions: []string{"fra1", "nyc3"},
 	}})
+	const sizeFix = ": check the name, or request a higher tier at https://cloud.digitalocean.com/limits"
 	want := []string{
-		"template.variants[1].size: DigitalOcean has no size s-9vcpu",
+		"template.variants[1].size: DigitalOcean offers this account no size s-9vcpu" + sizeFix,
 		"template.variants[1].region: DigitalOcean offers no droplets in region nyc9, only in fra1, nyc3",
 	}
 	for _, dry := range []bool{true, false} {
@@ -76,7 +77,7 @@ func TestWarningsOfUnknownSlugs(t *testing.T) {
 	}
 	plain := webPool()
 	plain.Template.Size = "huge"
-	if got := warnings(plain, true); !slices.Equal(got, []string{"template.size: DigitalOcean has no size huge"}) {
+	if got := warnings(plain, true); !slices.Equal(got, []string{"template.size: DigitalOcean offers this account no size huge" + sizeFix}) {
 		t.Errorf("without variants: %q", got)
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// Sizes returns the hourly price and the vCPUs of each size, also of those that the account cannot use, and the regions that have
-// any. What is absent or impossible is left out.
+// Sizes returns the hourly price and the vCPUs of each size, and the regions that have any. DigitalOcean omits the sizes above
+// the account's tier. What is absent or impossible is left out.
 func (c *Client) Sizes(ctx context.Context) (inventory.Sizes, error) {
 	type size struct {
 		Slug        string

@@ -111,7 +111,7 @@ func (c *templateCheck) all(ctx context.Context, t inventory.Template) []cloud.T
 	byVariant := make([][]cloud.TemplateFault, len(variants))
 	for i := range variants {
 		c.template, c.disk, c.faults = t.Of(&variants[i]), 0, nil
-		c.run(ctx, c.checkSize, c.checkRegion, c.checkImage, c.checkVPC)
+		c.run(ctx, c.checkRegion, c.checkSize, c.checkImage, c.checkVPC)
 		byVariant[i] = c.faults
 	}
 	c.template, c.faults = t, mergeFaults(&t, byVariant)
@@ -176,7 +176,7 @@ func (c *templateCheck) checkSize(ctx context.Context) error {
 	i := slices.IndexFunc(sizes, func(s godo.Size) bool { return s.Slug == slug })
 	switch {
 	case i < 0:
-		c.addFaultf("size", "DigitalOcean has no size %s", slug)
+		c.explainMissingSize()
 		return nil
 	case !sizes[i].Available:
 		c.addFaultf("size", "%s is retired: DigitalOcean creates no droplets of this size", slug)
@@ -186,6 +186,17 @@ func (c *templateCheck) checkSize(ctx context.Context) error {
 	}
 	c.disk = sizes[i].Disk
 	return nil
+}
+
+// explainMissingSize adds the fault that the list of sizes lacks the template's. DigitalOcean omits the sizes above the account's tier
+// there, but not from its regions, which checkRegion has read.
+func (c *templateCheck) explainMissingSize() {
+	slug := c.template.Size
+	if slices.ContainsFunc(c.regions, func(r godo.Region) bool { return slices.Contains(r.Sizes, slug) }) {
+		c.addFaultf("size", "%s is above this account's tier: %s, or use a smaller Basic size", slug, cloud.TierFix)
+		return
+	}
+	c.addFaultf("size", "DigitalOcean has no size %s: use one such as s-1vcpu-1gb", slug)
 }
 
 func (c *templateCheck) checkRegion(ctx context.Context) error {

@@ -92,6 +92,7 @@ func newCatalogue() ([]*region, []*size, []*image) {
 		{"s-2vcpu-4gb", 4096, 2, 80, 4, 24, 0.03571, "Basic"},
 		{"s-4vcpu-8gb", 8192, 4, 160, 5, 48, 0.07143, "Basic"},
 		{"s-8vcpu-16gb", 16384, 8, 320, 6, 96, 0.14286, "Basic"},
+		{"s-8vcpu-16gb-amd", 16384, 8, 320, 6, 112, 0.16667, "Basic AMD"},
 		{"c-2", 4096, 2, 25, 4, 42, 0.0625, "CPU-Optimized"},
 		{"c-4", 8192, 4, 50, 5, 84, 0.125, "CPU-Optimized"},
 		{"g-2vcpu-8gb", 8192, 2, 25, 4, 63, 0.09375, "General Purpose"},

@@ -98,6 +98,9 @@ func (s dropletAPI) checkCreate(body *createDropletBody, names []string, now tim
 	if findSize(body.Size) == nil || s.state.isRetired(body.Size) {
 		return unprocessable("You specified an invalid size for Droplet creation."), true
 	}
+	if s.options.isRestricted(body.Size) {
+		return unprocessable("This size is currently restricted, please open a ticket to increase your account tier."), true
+	}
 	img := s.offeredImage(slugOrNumber(body.Image))
 	if img == nil || s.state.shown(img).Status == "retired" || !slices.Contains(img.Regions, body.Region) {
 		return unprocessable("You specified an invalid image for Droplet creation."), true

@@ -9,7 +9,7 @@ import (
 type catalogueAPI struct{ *account }
 
 func (s catalogueAPI) routes(api register) {
-	api("GET", "/v2/sizes", func(r *request) answer { return page(r, "sizes", s.state.sizes()) })
+	api("GET", "/v2/sizes", s.listSizes)
 	api("GET", "/v2/regions", func(r *request) answer { return page(r, "regions", s.state.regions()) })
 	api("GET", "/v2/images", s.listImages)
 	api("GET", "/v2/images/{image_id}", s.getImage)
@@ -20,6 +20,12 @@ func (s catalogueAPI) routes(api register) {
 	api("GET", "/v2/load_balancers", func(r *request) answer { return page(r, "load_balancers", m.LoadBalancers) })
 	api("GET", "/v2/certificates", func(r *request) answer { return page(r, "certificates", m.Certificates) })
 	api("GET", "/v2/droplets/autoscale", func(r *request) answer { return page(r, "autoscale_pools", m.AutoscalePools) })
+}
+
+// listSizes is GET /v2/sizes.
+func (s catalogueAPI) listSizes(r *request) answer {
+	allowed := slices.DeleteFunc(s.state.sizes(), func(z *size) bool { return s.options.isRestricted(z.Slug) })
+	return page(r, "sizes", allowed)
 }
 
 // checkWithdrawn validates Options.WithdrawnImages.

@@ -98,6 +98,9 @@ type Options struct {
 	DropletLimit int
 	// ReservedIPLimit is how many reserved IPv4 addresses it may have; 0 is DefaultReservedIPLimit.
 	ReservedIPLimit int
+	// RestrictSizes allows only the sizes of a new account's tier. The others are missing from the list of sizes, although regions list
+	// them, and a create returns 422.
+	RestrictSizes bool
 
 	// RateLimitHour and RateLimitMinute are how many calls are answered in any
 	// hour and any minute; 0 is no limit.

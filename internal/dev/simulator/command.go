@@ -124,7 +124,7 @@ system containers with systemd, cloud-init and SSH, on a separate network.
 	f.StringSliceVar(&s.sim.WithdrawnImages, "withdraw-image", nil,
 		"`slug` of an image to withdraw, as DigitalOcean has withdrawn debian-12-x64; repeatable")
 	f.IntVar(&s.sim.DropletLimit, "droplet-limit", dosim.DefaultDropletLimit, "the account's droplet limit")
-	f.BoolVar(&s.isNewAccount, "new-account", false, "start with the limits of a new account: 3 droplets and 3 reserved IPs")
+	f.BoolVar(&s.isNewAccount, "new-account", false, "start with a new account's limits: 3 droplets, 3 reserved IPs and small Basic sizes")
 	c.MarkFlagsMutuallyExclusive("new-account", "droplet-limit")
 	f.IntVar(&s.sim.RateLimitKeyLists, "rate-limit-key-lists", dosim.KeyListsPerMinute,
 		"lists of SSH keys per minute; 0 counts them like other calls")

@@ -69,3 +69,34 @@ func TestReservedIPLimit(t *testing.T) {
 	w.must("--yes", "--region", "nyc3", "--nodes", "1", w.file(""))
 	w.must("--yes", "--nodes", "3") // it has its address
 }
+
+const tierFix = "request a higher tier at https://cloud.digitalocean.com/limits"
+
+func TestSizeAboveTier(t *testing.T) {
+	w := newWorld(t, dosim.Options{}.AsNewAccount())
+	w.setLimits(dosim.Limits{Droplets: 10})
+	pool := w.file("pools: [{name: web, min: 2, template: {region: nyc3, size: s-8vcpu-16gb-amd, image: debian-13-x64}}]")
+
+	w.refuses(cli.ExitRefused, []string{"--yes", pool}, "pool web: template.size: s-8vcpu-16gb-amd is above this account's tier", tierFix)
+	w.refuses(cli.ExitRefused, []string{"--yes", "--size", "c-2", pool}, "--size: c-2 is above this account's tier", tierFix)
+
+	w.setLimits(dosim.Limits{AllSizes: true})
+	w.must("--dry-run", "--size", "c-2", pool)
+}
+
+// TestListedSizeAboveTier has an account whose list of sizes does not show the restriction.
+func TestListedSizeAboveTier(t *testing.T) {
+	w := newWorld(t, dosim.Options{})
+	w.fault(dosim.Fault{
+		Kind: dosim.FaultError, Method: http.MethodPost, Path: "/v2/droplets", Status: http.StatusUnprocessableEntity,
+		Message: "This size is currently restricted, please open a ticket to increase your account tier.",
+	})
+
+	_, errs, code := w.run(t.Context(), "--yes", "--region", "nyc3", "--size", "c-2", w.file(""))
+	if code != cli.ExitRefused {
+		t.Errorf("got the exit code %d, want %d", code, cli.ExitRefused)
+	}
+	if !strings.Contains(errs, tierFix) {
+		t.Errorf("got %q, want %q in it", errs, tierFix)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -39,7 +40,8 @@ func unknownSlugs(st *inventory.State, t *inventory.Template) (all []*pb.PoolWar
 		_, hasPrice := known.Prices[v.Size]
 		_, hasVCPUs := known.VCPUs[v.Size]
 		if len(known.Prices) > 0 && !hasPrice && !hasVCPUs {
-			add(t.FieldOf(i, "template.size"), "DigitalOcean has no size "+v.Size)
+			// The report has only the sizes that the account may use, so it cannot tell a typo from a size above the tier.
+			add(t.FieldOf(i, "template.size"), "DigitalOcean offers this account no size "+v.Size+": check the name, or "+cloud.TierFix)
 		}
 		if len(known.Regions) > 0 && !slices.Contains(known.Regions, v.Region) {
 			add(t.FieldOf(i, "template.region"), fmt.Sprintf("DigitalOcean offers no droplets in region %s, only in %s", v.Region,
