@@ -170,7 +170,7 @@ func TestCheckVariants(t *testing.T) {
 		return strings.Join(all, " ")
 	}
 	faults, err := c.CheckTemplate(t.Context(), template)
-	const want = "template.variants[1].size template.variants[2].region template.variants[2].image template.variants[3].image template.ssh_keys"
+	const want = "template.variants[1].size template.variants[2].region template.variants[3].image template.ssh_keys"
 	if got := fields(faults); err != nil || got != want {
 		t.Errorf("%v\n got %s\nwant %s", err, got, want)
 	}

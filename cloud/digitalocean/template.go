@@ -88,6 +88,8 @@ type templateCheck struct {
 	template inventory.Template
 	disk     int // of the size, in GB; 0 if unknown
 	faults   []cloud.TemplateFault
+	// isRegionUnknown says that there is no region of the template's name. Nothing else is then blamed for not being in it.
+	isRegionUnknown bool
 	// sizes, regions, images, vpcs and keys are what DigitalOcean has said, for the next variant or template.
 	sizes   []godo.Size
 	regions []godo.Region
@@ -111,6 +113,7 @@ func (c *templateCheck) all(ctx context.Context, t inventory.Template) []cloud.T
 	byVariant := make([][]cloud.TemplateFault, len(variants))
 	for i := range variants {
 		c.template, c.disk, c.faults = t.Of(&variants[i]), 0, nil
+		c.isRegionUnknown = false
 		c.run(ctx, c.checkRegion, c.checkSize, c.checkImage, c.checkVPC)
 		byVariant[i] = c.faults
 	}
@@ -180,7 +183,7 @@ func (c *templateCheck) checkSize(ctx context.Context) error {
 		return nil
 	case !sizes[i].Available:
 		c.addFaultf("size", "%s is retired: DigitalOcean creates no droplets of this size", slug)
-	case !slices.Contains(sizes[i].Regions, c.template.Region):
+	case c.lacksRegion(sizes[i].Regions...):
 		c.addCapacityf("size", "%s is currently not available in region %s. Regions that have it: %s", slug, c.template.Region,
 			cmp.Or(strings.Join(sizes[i].Regions, ", "), "none"))
 	}
@@ -209,11 +212,32 @@ func (c *templateCheck) checkRegion(ctx context.Context) error {
 	slug, regions := c.template.Region, c.regions
 	switch i := slices.IndexFunc(regions, func(r godo.Region) bool { return r.Slug == slug }); {
 	case i < 0:
-		c.addFaultf("region", "DigitalOcean has no region %s", slug)
+		c.isRegionUnknown = true
+		c.addFaultf("region", "DigitalOcean has no region %s%s", slug, suggestRegions(regions))
 	case !regions[i].Available:
 		c.addCapacityf("region", "%s currently accepts no new droplets", slug)
 	}
 	return nil
+}
+
+// lacksRegion reports whether the template's region exists, and is not among those of a resource.
+func (c *templateCheck) lacksRegion(regions ...string) bool {
+	return !c.isRegionUnknown && !slices.Contains(regions, c.template.Region)
+}
+
+// suggestRegions returns the end of a message that names the regions that accept droplets, or nothing if there are none.
+func suggestRegions(regions []godo.Region) string {
+	var slugs []string
+	for _, r := range regions {
+		if r.Available {
+			slugs = append(slugs, r.Slug)
+		}
+	}
+	if len(slugs) == 0 {
+		return ""
+	}
+	slices.Sort(slugs)
+	return ": use one of " + strings.Join(slugs, ", ")
 }
 
 // checkImage relies on API v2, images: "status" is NEW, available, pending, deleted or retired.
@@ -234,7 +258,7 @@ func (c *templateCheck) checkImage(ctx context.Context) error {
 		c.addFaultf("image", "%s is %s: DigitalOcean creates no droplets from it%s", name, image.Status, c.suggestImages(ctx))
 	case image.Status == "NEW", image.Status == "pending":
 		c.addTemporaryf("image", "%s is not ready yet", name)
-	case !slices.Contains(image.Regions, c.template.Region):
+	case c.lacksRegion(image.Regions...):
 		c.addFaultf("image", "%s is not in region %s", name, c.template.Region)
 	case c.disk > 0 && image.MinDiskSize > c.disk:
 		c.addFaultf("size", "%s has a disk of %d GB, and image %s needs %d GB", c.template.Size, c.disk, name, image.MinDiskSize)
@@ -286,7 +310,7 @@ func (c *templateCheck) checkVPC(ctx context.Context) error {
 		return err
 	case vpc == nil:
 		c.addFaultf("vpc", "this account has no VPC %s", id)
-	case vpc.RegionSlug != c.template.Region:
+	case c.lacksRegion(vpc.RegionSlug):
 		c.addFaultf("vpc", "%s is in region %s, but the droplets are in %s", id, vpc.RegionSlug, c.template.Region)
 	}
 	return nil

@@ -295,3 +295,15 @@ func TestRefusals(t *testing.T) {
 		t.Errorf("the account has %s %v", kind, have)
 	}
 }
+
+func TestUnknownRegionIsTheOnlyError(t *testing.T) {
+	w := newWorld(t, dosim.Options{})
+	for _, region := range []string{"nyc", "NYC3"} {
+		got := w.refuses(cli.ExitRefused, []string{"--dry-run", "--region", region, w.file("")})
+		want := "doproxy: launch: --region: DigitalOcean has no region " + region +
+			": use one of ams3, blr1, fra1, lon1, nyc1, nyc2, nyc3, sfo3, sgp1, syd1, tor1\n"
+		if got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
