@@ -26,15 +26,13 @@ func (w written) fits(keys Keys, key string, size, halves int) error {
 	if size <= w[key] {
 		return nil
 	}
-	pools, sum := 0, size-w[key]
-	for k, n := range w {
-		sum += n
-		if strings.HasPrefix(k, keys.Pool("")) {
-			pools++
-		}
+	if err := w.fitsPools(keys, []string{key}, halves); err != nil {
+		return err
 	}
-	if _, there := w[key]; !there && strings.HasPrefix(key, keys.Pool("")) && 2*pools >= halves*MaxPools {
-		return &FullError{fmt.Sprintf("there are %d pools, and the limit is %d: delete an unused pool", pools, MaxPools)}
+
+	sum := size - w[key]
+	for _, n := range w {
+		sum += n
 	}
 	if 2*sum > halves*MaxWritten {
 		return &FullError{fmt.Sprintf("pools and settings would use %.1f MiB, and the limit is %d: shorten the user data, or have it "+
@@ -42,6 +40,28 @@ func (w written) fits(keys Keys, key string, size, halves int) error {
 			float64(sum)/(1<<20), MaxWritten>>20)}
 	}
 	return nil
+}
+
+// fitsPools is the part of fits that counts pools, for all the keys that are written together.
+func (w written) fitsPools(keys Keys, together []string, halves int) error {
+	prefix := keys.Pool("")
+	added := map[string]bool{}
+	for _, key := range together {
+		if _, exists := w[key]; !exists && strings.HasPrefix(key, prefix) {
+			added[key] = true
+		}
+	}
+
+	pools := len(added)
+	for key := range w {
+		if strings.HasPrefix(key, prefix) {
+			pools++
+		}
+	}
+	if len(added) == 0 || 2*pools <= halves*MaxPools {
+		return nil
+	}
+	return &FullError{fmt.Sprintf("there would be %d pools, and the limit is %d: add fewer pools, or delete unused ones", pools, MaxPools)}
 }
 
 // Room says whether there is room for what an operator writes; its error is a
@@ -53,11 +73,18 @@ func (s *State) Room(keys Keys, ops []Op) error {
 	if after == nil {
 		after = written{}
 	}
+	var puts []string
 	for _, op := range ops {
 		if op.Delete {
 			delete(after, op.Key)
+		} else {
+			puts = append(puts, op.Key)
 		}
 	}
+	if err := after.fitsPools(keys, puts, 2); err != nil {
+		return err
+	}
+
 	for _, op := range ops {
 		if op.Delete || !strings.HasPrefix(op.Key, keys.Pool("")) && op.Key != keys.Settings() {
 			continue

@@ -41,3 +41,20 @@ func TestRoom(t *testing.T) {
 		}
 	}
 }
+
+func TestRoomCountsAllNewPools(t *testing.T) {
+	node := newReader(t)
+	node.write(t, opOf(inventory.Put(keys, &inventory.Pool{PoolSpec: inventory.PoolSpec{Name: "web", HostnamePrefix: "web", Max: 1}})))
+	ops := []inventory.Op{{Key: keys.Pool("web"), Value: []byte("{}")}}
+	for i := range inventory.MaxPools + 1 {
+		ops = append(ops, inventory.Op{Key: keys.Pool(fmt.Sprint("p", i)), Value: []byte("{}")})
+	}
+
+	const want = "there would be 258 pools, and the limit is 256: add fewer pools, or delete unused ones"
+	if got := fmt.Sprint(node.Room(keys, ops)); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if err := node.Room(keys, ops[:inventory.MaxPools]); err != nil {
+		t.Errorf("at the limit: got %v, want no error", err)
+	}
+}
