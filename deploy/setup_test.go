@@ -5,11 +5,14 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"reflect"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"go.yaml.in/yaml/v4"
@@ -288,5 +291,30 @@ func TestSetupWithoutMetadata(t *testing.T) {
 	said := mustSetup(t, service.URL, "--root", dir, "--no-metadata", "--node", "lb-1")
 	if got := read(t, file); got != text+"node: lb-1\n" || strings.Contains(said, "droplet") {
 		t.Errorf("it writes\n%s\nand says\n%s", got, said)
+	}
+}
+
+func TestOnlyLastMetadataResponseCounts(t *testing.T) {
+	steady, err := url.Parse(strings.TrimSuffix(metadata(t), droplet))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var hasFailed atomic.Bool
+	flaky := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == droplet+"region" && !hasFailed.Swap(true) {
+			http.Error(w, "service unavailable", http.StatusServiceUnavailable)
+			return
+		}
+		httputil.NewSingleHostReverseProxy(steady).ServeHTTP(w, r)
+	}))
+	defer flaky.Close()
+
+	dir, _ := root(t, "")
+	got, said, err := setup(t, flaky.URL+droplet, "--print", "--root", dir)
+	if err != nil {
+		t.Fatalf("got %v, want no error:\n%s", err, said)
+	}
+	if !strings.Contains(got, advertise) {
+		t.Errorf("got:\n%s\nwant this in it:\n%s", got, advertise)
 	}
 }
