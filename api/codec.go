@@ -134,15 +134,7 @@ func (r *reader) field(path string, p *fieldPair, from protoreflect.Value, into 
 		into.Set(reflect.New(into.Type().Elem()))
 		r.field(path, p, from, into.Elem())
 	case p.message.IsList():
-		for i := range from.List().Len() {
-			if name, isText := from.List().Get(i).Interface().(string); isText && schema.AppendExpanded(into, name) {
-				continue
-			}
-			item := reflect.New(p.Type).Elem()
-			if r.value(fmt.Sprintf("%s[%d]", path, i), p, from.List().Get(i), item) {
-				into.Set(reflect.Append(into, item))
-			}
-		}
+		r.list(path, p, from.List(), into)
 	case into.Kind() == reflect.Pointer:
 		value := reflect.New(p.Type)
 		if r.value(path, p, from, value.Elem()) {
@@ -150,6 +142,24 @@ func (r *reader) field(path string, p *fieldPair, from protoreflect.Value, into 
 		}
 	default:
 		r.value(path, p, from, into)
+	}
+}
+
+// list reads the entries that the record can hold. Of a list that is too long, it reports only the first entry that it cannot.
+func (r *reader) list(path string, p *fieldPair, from protoreflect.List, into reflect.Value) {
+	before := len(r.found)
+	for i := range from.Len() {
+		if name, isText := from.Get(i).Interface().(string); isText && schema.AppendExpanded(into, name) {
+			continue
+		}
+		item := reflect.New(p.Type).Elem()
+		if r.value(fmt.Sprintf("%s[%d]", path, i), p, from.Get(i), item) {
+			into.Set(reflect.Append(into, item))
+		}
+	}
+
+	if from.Len() > p.MaxEntries() && len(r.found) > before {
+		r.found = r.found[:before+1]
 	}
 }
 

@@ -56,9 +56,16 @@ func (w *walk) add(path string, value any, fix string) {
 
 func (w *walk) object(path string, v reflect.Value) {
 	fields := Of(v.Type())
+	hasTooMany := false
 	for i := range fields {
-		w.field(join(path, fields[i].Name), &fields[i], v.FieldByIndex(fields[i].Index))
+		f, value := &fields[i], v.FieldByIndex(fields[i].Index)
+		w.field(join(path, f.Name), f, value)
+		hasTooMany = hasTooMany || countEntries(value) > f.MaxEntries()
 	}
+	if hasTooMany { // a Checker may compare each entry with every other
+		return
+	}
+
 	if c, ok := reflect.TypeAssert[Checker](v.Addr()); ok {
 		for _, x := range c.Violations() {
 			x.Field = join(path, x.Field)
@@ -68,6 +75,12 @@ func (w *walk) object(path string, v reflect.Value) {
 }
 
 func (w *walk) field(path string, f *Field, v reflect.Value) {
+	// The entries of a list that is too long are not checked, so that the time and the size of the error stay bounded.
+	if n := countEntries(v); n > f.MaxEntries() {
+		w.add(path, fmt.Sprintf("%d entries", n), fmt.Sprintf("are too many: at most %d", f.MaxEntries()))
+		return
+	}
+
 	switch v.Kind() {
 	case reflect.Pointer:
 		switch {
@@ -78,7 +91,6 @@ func (w *walk) field(path string, f *Field, v reflect.Value) {
 			w.value(path, f, v.Elem(), true)
 		}
 	case reflect.Slice:
-		w.length(path, f, v.Len())
 		seen := map[any]bool{}
 		for i := range v.Len() {
 			at, item := path+"["+strconv.Itoa(i)+"]", v.Index(i)
@@ -91,7 +103,6 @@ func (w *walk) field(path string, f *Field, v reflect.Value) {
 			}
 		}
 	case reflect.Map:
-		w.length(path, f, v.Len())
 		check := w.checks[f.Tag.Get("check")]
 		if check == nil {
 			return
@@ -108,10 +119,12 @@ func (w *walk) field(path string, f *Field, v reflect.Value) {
 	}
 }
 
-func (w *walk) length(path string, f *Field, n int) {
-	if most := f.MaxEntries(); n > most {
-		w.add(path, fmt.Sprintf("%d entries", n), fmt.Sprintf("are too many: at most %d", most))
+// countEntries returns the length of a list or map, also behind a pointer, and 0 for any other value.
+func countEntries(v reflect.Value) int {
+	if v = reflect.Indirect(v); v.Kind() == reflect.Slice || v.Kind() == reflect.Map {
+		return v.Len()
 	}
+	return 0
 }
 
 // value checks one value. isSet says that zero is meant as it is, and stands for no default.
