@@ -61,6 +61,18 @@ func TestReplay(t *testing.T) {
 	}
 }
 
+func TestReplayRejectsHugeFile(t *testing.T) {
+	file := surgeFile(t)
+	if err := os.Truncate(file, 3<<30); err != nil { // the file is sparse
+		t.Fatal(err)
+	}
+
+	got := newBench(t).run("autoscale", "replay", file)
+	if want := "has 3.0 GiB, and the limit is 2"; !strings.Contains(got.err, want) {
+		t.Errorf("got exit code %d and %.200q, want %q in it", got.exit, got.err, want)
+	}
+}
+
 // A search takes minutes with a long recording: it says what it does before that, and how far it is.
 func TestReplaySearch(t *testing.T) {
 	b, file := newBench(t), surgeFile(t)

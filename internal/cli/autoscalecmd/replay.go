@@ -164,6 +164,9 @@ func (o *replayOptions) readLoad(in io.Reader, file string, policy *inventory.Au
 		defer f.Close()
 		in = f
 	}
+	if err := checkTraceSize(in); err != nil {
+		return nil, nil, err
+	}
 	trace, err := replay.ReadTrace(in)
 	if err != nil {
 		return nil, nil, err
@@ -178,6 +181,23 @@ func (o *replayOptions) readLoad(in io.Reader, file string, policy *inventory.Au
 		return nil, nil, errors.New("the trace is shorter than one evaluation interval (5 seconds)")
 	}
 	return load, trace.Notes, nil
+}
+
+// maxTraceGiB is the size of the largest file to replay. Reading a file takes about 20 times its size in memory.
+const maxTraceGiB = 2
+
+// checkTraceSize rejects a file that is too large, before it is read. The size of a pipe is not known.
+func checkTraceSize(in io.Reader) error {
+	f, isFile := in.(*os.File)
+	if !isFile {
+		return nil
+	}
+	info, err := f.Stat()
+	if err != nil || info.Size() <= maxTraceGiB<<30 {
+		return err
+	}
+	return fmt.Errorf("the file has %.1f GiB, and the limit is %d: export a shorter period, or one row every 5 seconds",
+		float64(info.Size())/(1<<30), maxTraceGiB)
 }
 
 // writeFiles writes the files for --decisions and --svg.
