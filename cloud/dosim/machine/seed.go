@@ -42,7 +42,7 @@ func (m *Machine) seed(s Spec) error {
 }
 
 // vendorParts is vendor data as DigitalOcean sends it: a configuration, and a script that cloud-init runs before the user's commands.
-// Like the installers of DigitalOcean's agents, the script waits until apt is free, and then holds its locks.
+// Like the installer of DigitalOcean's console agent, the script does not wait for apt's locks: it sleeps, and tries up to five times.
 const vendorParts = `Content-Type: multipart/mixed; boundary="part"
 MIME-Version: 1.0
 
@@ -58,11 +58,17 @@ Content-Type: text/x-shellscript
 #!/usr/bin/python3
 import fcntl, time
 time.sleep(%.2[2]f)
-with open("/var/lib/dpkg/lock-frontend", "w") as dpkg, open("/var/lib/apt/lists/lock", "w") as lists:
-    fcntl.lockf(dpkg, fcntl.LOCK_EX)
-    fcntl.lockf(lists, fcntl.LOCK_EX)
-    print("the vendor's script holds apt's locks, after a pause of %.2[2]f s", flush=True)
-    time.sleep(%.2[3]f)
+for attempt in range(5):
+    try:
+        with open("/var/lib/dpkg/lock-frontend", "w") as dpkg, open("/var/lib/apt/lists/lock", "w") as lists:
+            fcntl.lockf(dpkg, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            fcntl.lockf(lists, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            print("the vendor's script holds apt's locks, after a pause of %.2[2]f s", flush=True)
+            time.sleep(%.2[3]f)
+        break
+    except BlockingIOError:
+        print("the vendor's script found apt locked", flush=True)
+        time.sleep(%.2[5]f)
 time.sleep(%.2[4]f)
 --part--
 `
@@ -71,6 +77,8 @@ const (
 	// maxVendorPause is long enough for the vendor's script to reach apt before, during or after another installation's first steps.
 	maxVendorPause = 2 * time.Second
 	vendorLockTime = 3 * time.Second
+	// vendorRetryDelay stands for the installer's 60 seconds, which would make many boots a minute longer.
+	vendorRetryDelay = 5 * time.Second
 )
 
 func (s Spec) vendorData() string {
@@ -79,7 +87,7 @@ func (s Spec) vendorData() string {
 		config = "chpasswd: {expire: true, users: [{name: root, type: RANDOM}]}"
 	}
 	pause := rand.N(maxVendorPause)
-	return fmt.Sprintf(vendorParts, config, pause.Seconds(), vendorLockTime.Seconds(), s.vendorDelay.Seconds())
+	return fmt.Sprintf(vendorParts, config, pause.Seconds(), vendorLockTime.Seconds(), s.vendorDelay.Seconds(), vendorRetryDelay.Seconds())
 }
 
 // AddFile puts a file, such as /etc/resolv.conf or a CA's certificate, on the disk of every machine that is created later.
