@@ -134,6 +134,10 @@ var knownPages = []KnownMistake{
 		Reason: "A 5xx response counts as a failure even if its client expects it.",
 	},
 	{
+		Mistake: FalsePage, Situations: []string{"0.5% errors, bursts of 5, one droplet"},
+		Reason: "Rarely, several bursts of errors come close together.",
+	},
+	{
 		Mistake: FalsePage, Situations: []string{"slow reports at three paths, some cancelled"},
 		Reason: "Abandoned requests at three paths count as a hang, unless their paths have a timeout.",
 	},

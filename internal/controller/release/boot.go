@@ -130,7 +130,7 @@ func (in input) reportedBoot(d *inventory.Droplet, o observation) *inventory.Boo
 		boot.Message = stray
 		boot.ListensElsewhere = true
 	case s.Restarts > 0:
-		c := in.containerOf(d)
+		c := cmp.Or(in.containerOf(d), new(inventory.Container))
 		hint := cmp.Or(missingProgramHint(c.Entrypoint, c.Command, o.log), exitHint(s.ExitCode, o.log))
 		boot.Message = fmt.Sprintf("the container exited with code %d%s", s.ExitCode, hint)
 	case in.isNearDeadline(d) && s.State != unit.Waiting:
