@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -36,11 +37,11 @@ func (l *launcher) prepareEtcd(ctx context.Context, all *remotes) error {
 
 	l.etcd = &etcdCluster{invocation: l.invocation}
 	for _, r := range all.ready {
-		i := slices.IndexFunc(droplets, func(d cloud.Droplet) bool { return d.ID == l.folder.machine(r.Name).Droplet })
-		if i < 0 || !droplets[i].PrivateIPv4.IsValid() {
-			return fmt.Errorf("%s: DigitalOcean lists no private address for its etcd member", r.Name)
+		address, err := memberAddress(droplets, l.folder.machine(r.Name).Droplet)
+		if err != nil {
+			return fmt.Errorf("%s: %w", r.Name, err)
 		}
-		l.etcd.hosts = append(l.etcd.hosts, etcdhost.Host{Remote: r, Private: droplets[i].PrivateIPv4})
+		l.etcd.hosts = append(l.etcd.hosts, etcdhost.Host{Remote: r, Private: address})
 	}
 
 	if err := l.etcd.reconcile(ctx, l.isNew || l.rebuilds); err != nil {
@@ -49,6 +50,18 @@ func (l *launcher) prepareEtcd(ctx context.Context, all *remotes) error {
 	}
 	l.steps.Done(etcdPlace, fmt.Sprintf("%s, of which %d may fail", counted(len(all.ready), "member"), (len(all.ready)-1)/2))
 	return nil
+}
+
+// memberAddress returns the private address of a droplet, or the reason why it has none that can be used.
+func memberAddress(droplets []cloud.Droplet, id int64) (netip.Addr, error) {
+	i := slices.IndexFunc(droplets, func(d cloud.Droplet) bool { return d.ID == id })
+	if i >= 0 && droplets[i].PrivateIPv4.IsValid() {
+		return droplets[i].PrivateIPv4, nil
+	}
+	if i >= 0 && droplets[i].Problem != "" {
+		return netip.Addr{}, fmt.Errorf("no usable address for its etcd member: %s", droplets[i].Problem)
+	}
+	return netip.Addr{}, errors.New("DigitalOcean lists no private address for its etcd member")
 }
 
 // reconcile installs etcd and makes its members match the hosts. With mayBootstrap, it starts from nothing unless an agent was set up.

@@ -3,6 +3,7 @@ package launch
 import (
 	"net/http"
 	"net/netip"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -35,6 +36,19 @@ func TestEtcdRejectsBeforeThePurchase(t *testing.T) {
 	w.refuses(cli.ExitUsage, args("", "--store", "etcd", "--nodes", "7"), "must be 1 to 5")
 	w.refuses(cli.ExitRefused, args("", "--store", "etcd", "--image", "ubuntu-24-04-x64"), "needs Debian 13")
 	w.refuses(cli.ExitUsage, args(`etcd: {endpoints: ["http://127.0.0.1:2379"]}`), "--store etcd", "docs/etcd.md#use-your-own-etcd")
+}
+
+func TestEtcdNamesWhyAnAddressIsRejected(t *testing.T) {
+	w := newWorld(t, dosim.Options{})
+	w.fault(dosim.Fault{Kind: dosim.FaultEdit, Method: http.MethodGet, Path: "/v2/droplets",
+		Set: map[string]any{"droplets.*.networks.v4.1.ip_address": "198.18.1.1"}})
+
+	_, got, _ := w.run(t.Context(), "--region", "nyc3", "--yes", "--store", "etcd", "--nodes", "1", w.file(""))
+	for _, want := range []string{"etcd member", "198.18.1.1", "digitalocean.allow_addresses"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("got %s\nwant %q in it", got, want)
+		}
+	}
 }
 
 func TestStoreOfExistingClusterStays(t *testing.T) {
