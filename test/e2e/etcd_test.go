@@ -62,15 +62,26 @@ func (c *cluster) etcdFull() {
 	}
 }
 
+var grantedPermission = regexp.MustCompile(`grant-permission doproxy (\w+) --prefix (\S+/)default/\n`)
+
 // etcdPassword has etcd ask for a user, with the role that docs/etcd.md gives it,
 // and the nodes know one. restart restarts their agents.
 func (c *cluster) etcdPassword(restart func()) {
 	c.t.Helper()
 	client, ctx := c.etcd(), context.Background()
-	prefix := "/doproxy/dev/"
-	_, err := client.RoleAdd(ctx, "doproxy")
+	grant := grantedPermission.FindStringSubmatch(ownEtcdUser.printed(c.t, standIns{}))
+	if grant == nil {
+		c.t.Fatalf("got no match for %s in %s", grantedPermission, ownEtcdUser)
+	}
+	permission, err := clientv3.StrToPermissionType(grant[1])
+	if err != nil {
+		c.t.Fatal(err)
+	}
+
+	prefix := grant[2] + "dev/" // the demo's cluster
+	_, err = client.RoleAdd(ctx, "doproxy")
 	if err == nil {
-		_, err = client.RoleGrantPermission(ctx, "doproxy", prefix, clientv3.GetPrefixRangeEnd(prefix), clientv3.PermissionType(clientv3.PermReadWrite))
+		_, err = client.RoleGrantPermission(ctx, "doproxy", prefix, clientv3.GetPrefixRangeEnd(prefix), permission)
 	}
 	for user, role := range map[string]string{"root": "root", "doproxy": "doproxy"} {
 		if err == nil {

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"errors"
-	"fmt"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -18,6 +17,17 @@ import (
 	"github.com/doproxy/doproxy/internal/testutil/s3test"
 )
 
+const etcdPage = "docs/etcd.md"
+
+var (
+	etcdLaunch   = runBlock(etcdPage, "Launch a cluster", 0)
+	etcdInspect  = runBlock(etcdPage, "Launch a cluster", 1)
+	etcdScale    = runBlock(etcdPage, "Scale with grpcurl", 0)
+	etcdFailover = runBlock(etcdPage, "Try a failover", 0)
+	etcdReplace  = runBlock(etcdPage, "Replace a load balancer", 0)
+	etcdQuorum   = runBlock(etcdPage, "Restore the quorum", 0)
+)
+
 // TestLaunchOnEtcd follows docs/etcd.md under load. It destroys the machine that leads etcd and doproxy and holds the address, until no
 // original one is left.
 //
@@ -30,7 +40,7 @@ func TestLaunchOnEtcd(t *testing.T) {
 	s.launch()
 	s.enableHTTPS()
 	originals := s.balancers()
-	s.wantIn(s.shell(originals[0].ID, s.guide("Launch a cluster", 1)), "/doproxy/default/election/leader")
+	s.wantIn(s.asRoot(originals[0], s.guide(etcdInspect), ""), "/doproxy/default/election/leader")
 	s.wantIn(s.must("cluster", "member", "list"), originals[0].Name)
 	s.wantIn(s.must("store", "status"), "256")
 	s.checkConfinement(originals[0])
@@ -40,10 +50,10 @@ func TestLaunchOnEtcd(t *testing.T) {
 		s.underLoad("give all roles to "+d.Name, func() { s.giveAllRoles(d) })
 		s.underLoad("destroy "+d.Name, func() {
 			s.destroy(d.ID)
-			s.typed(s.guide("Try a failover", 0))
+			s.typed(s.guide(etcdFailover))
 			s.awaitShell(s.balancers()[0].ID, "doproxy status -o json | grep 'doproxy launch --name doproxy'")
 		})
-		s.undisturbed("replace "+d.Name, func() { s.typed(s.guide("Replace a load balancer", 0)) })
+		s.undisturbed("replace "+d.Name, func() { s.confirmed(s.guide(etcdReplace)) })
 		s.checkMembers(3)
 	}
 
@@ -86,7 +96,7 @@ func TestLaunchedEtcdRecovery(t *testing.T) {
 	s.powerOff(nodes[0])
 	s.destroy(nodes[1].ID)
 	s.wantIn(s.shell(nodes[2].ID, "! doproxy cluster recover"), "doproxy launch --name doproxy")
-	s.wantIn(s.typed(s.guide("Restore the quorum", 0)), "the store continues from "+nodes[2].Name)
+	s.wantIn(s.confirmed(s.guide(etcdQuorum)), "the store continues from "+nodes[2].Name)
 	s.checkMembers(3)
 	s.awaitHTTPS(s.address, s.ca.roots)
 	s.scaleWithGrpcurl()
@@ -112,15 +122,36 @@ func newEtcdSite(t *testing.T) *etcdSite {
 	return s
 }
 
-// guide returns the nth code block after a heading of the page, with the cluster's address.
-func (s *etcdSite) guide(heading string, n int) string {
+// guide returns a block of the page, with the cluster's address.
+func (s *etcdSite) guide(b pageBlock) string {
 	s.t.Helper()
-	block := regexp.MustCompile(fmt.Sprintf("(?s)# %s\n(?:.*?```\\w+\n(.*?)```){%d}", heading, n+1))
-	return strings.NewReplacer("203.0.113.7", s.address, "doproxy launch", "doproxy launch --yes").Replace(documented(s.t, "docs/etcd.md", block))
+	return b.printed(s.t, standIns{reservedIP: s.address})
 }
 
+// confirmed runs a script on the laptop with a terminal, and answers its question with yes.
+func (s *etcdSite) confirmed(script string) string {
+	s.t.Helper()
+	user := *s.laptop
+	user.stdin = typedAhead(s.t, "y\n")
+	return user.typed(script)
+}
+
+// asRoot runs a script in root's home directory on a droplet, with a terminal on which keys are typed.
+func (s *etcdSite) asRoot(d dosim.DropletView, script, keys string) string {
+	s.t.Helper()
+	cmd := s.cloud.Machine(d.ID).Command(s.t.Context(), "sh", "-ec", inRootsHome+script)
+	cmd.Stdin = typedAhead(s.t, keys)
+	out, err := capture(cmd)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return out
+}
+
+const inRootsHome = "export HOME=/root USER=root; cd\n"
+
 func (s *etcdSite) launch(flags ...string) {
-	s.typed(strings.TrimSpace(s.guide("Launch a cluster", 0)) + " " + strings.Join(flags, " "))
+	s.confirmed(strings.TrimSpace(s.guide(etcdLaunch)) + " " + strings.Join(flags, " "))
 	s.address = s.account()["addresses"][0]
 }
 
@@ -135,7 +166,7 @@ func (s *etcdSite) enableHTTPS() {
 }
 
 func (s *etcdSite) scaleWithGrpcurl() {
-	s.typed(s.guide("Scale with grpcurl", 0))
+	s.typed(s.guide(etcdScale))
 	eventually(s.t, "the third droplet serves", func() error {
 		_, err := capture(s.hub.Command(s.t.Context(), "sh", "-c",
 			`curl -skL --max-time 3 --resolve $0:80:$1 --resolve $0:443:$1 http://$0/ | grep web-2`, site, s.address))

@@ -47,6 +47,7 @@ type laptop struct {
 	cloud *machinetest.Cloud
 	home  string
 	env   []string // added to that of commands
+	stdin io.Reader
 
 	binary string // the default is the built doproxy
 }
@@ -86,6 +87,7 @@ func (l *laptop) command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := l.hub.Command(ctx, cmp.Or(l.binary, program(l.t, "doproxy")), args...)
 	cmd.Env = append(os.Environ(), "HOME="+l.home, "DIGITALOCEAN_ACCESS_TOKEN="+launchToken)
 	cmd.Env = append(cmd.Env, l.env...)
+	cmd.Stdin = l.stdin
 	return cmd
 }
 

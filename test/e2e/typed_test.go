@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"testing"
 )
 
 // try runs a script in the laptop's home directory, and returns its output and exit code.
@@ -40,6 +41,16 @@ func (l *laptop) wantExit(want int, script string) string {
 		l.t.Fatalf("%s: got the exit code %d, want %d", script, got, want)
 	}
 	return output
+}
+
+// typedAhead returns a terminal that has the answers to a program's questions.
+func typedAhead(t testing.TB, answers string) *os.File {
+	t.Helper()
+	keys, terminal := openTerminal(t)
+	if _, err := keys.WriteString(answers); err != nil {
+		t.Fatal(err)
+	}
+	return terminal
 }
 
 func (l *laptop) wantIn(got, want string) {
