@@ -34,6 +34,12 @@ func TestMain(m *testing.M) {
 		os.Exit(attackMain(order))
 	}
 	os.Unsetenv("GOGC") // make sets it for the compiler, and an agent would obey
+
+	var err error
+	if simulatorAddress, err = readSimulatorAddress(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
 	os.Exit(m.Run())
 }
 

@@ -23,14 +23,12 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
-	"github.com/doproxy/doproxy/cloud/dosim/machine"
 	"github.com/doproxy/doproxy/cloud/dosim/machine/machinetest"
 	"github.com/doproxy/doproxy/internal/testutil/rerun"
 )
 
-// simulatorAddress is all that a file needs to work with the simulator instead of DigitalOcean.
-const simulatorAddress = "digitalocean: {url: " + machine.CloudURL + ", metadata_url: " + machine.MetadataURL +
-	", allow_addresses: [198.18.0.0/15]}\n"
+// simulatorAddress is all that a file needs to work with the simulator instead of DigitalOcean. TestMain reads it from the manual.
+var simulatorAddress string
 
 // launchToken has exactly the scopes that the documentation lists for `doproxy launch`.
 const launchToken = "launch-token"

@@ -13,13 +13,11 @@ import (
 
 // standIns are a test's own addresses, tokens and images. An empty field leaves what the page prints.
 type standIns struct {
-	reservedIP    string
-	etcdMembers   [3]string
-	simulator     string // host and port
-	dropletPrefix string // such as 127.100
-	token         string
-	sshKeyID      string
-	image         string
+	reservedIP  string
+	etcdMembers [3]string
+	token       string
+	sshKeyID    string
+	image       string
 }
 
 // replace applies the one table of what a test may change in an example. Anything else that does not work as printed is a bug in the page
@@ -30,8 +28,6 @@ func (s standIns) replace(text string) string {
 		{"10.0.0.11", s.etcdMembers[0]},
 		{"10.0.0.12", s.etcdMembers[1]},
 		{"10.0.0.13", s.etcdMembers[2]},
-		{"127.0.0.1:8099", s.simulator},
-		{"127.100", s.dropletPrefix},
 
 		{"878a490235d53e34b44369b8e78", s.token},
 		{"163420", s.sshKeyID},
@@ -112,9 +108,12 @@ func readPage(t testing.TB, page string) map[string]pageSection {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return parsePage(string(text))
+}
 
+func parsePage(text string) map[string]pageSection {
 	sections, title := map[string]pageSection{}, ""
-	for _, part := range pagePart.FindAllStringSubmatch(string(text), -1) {
+	for _, part := range pagePart.FindAllStringSubmatch(text, -1) {
 		indent, code := part[1], part[2]
 		title = cmp.Or(part[3], title)
 		section := sections[title]
