@@ -134,7 +134,7 @@ func (s *etcdSite) restoreOwnSnapshot(nodes []dosim.DropletView) {
 
 // restrictOwnEtcd checks that only the agents can write afterwards. Their certificate has the user's name.
 func (s *etcdSite) restrictOwnEtcd(nodes []dosim.DropletView) {
-	const passwordTwice = "secret\nsecret\n"
+	passwordTwice := strings.Repeat("secret\n", 2)
 	s.asRoot(nodes[0], s.guide(ownEtcdUser), passwordTwice)
 	s.asRoot(nodes[0], s.guide(ownEtcdEnable), passwordTwice)
 
