@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -47,14 +48,20 @@ type Former struct {
 	ports    []string       // where it takes clients, and doproxy's would not
 }
 
-// FindFormer returns what there was before doproxy; nil if that is nothing.
+// scriptServer matches a server as the script of 2015 writes it. Its name alone proves nothing: people call servers www-1 too.
+var scriptServer = regexp.MustCompile(`(?m)^[ \t]*server[ \t]+www-\d+[ \t].*#[ \t]*id:\d+, hostname:`)
+
+// FindFormer returns what there was before doproxy; nil if that is nothing. It alone decides whether HAProxy's configuration is the
+// script's, which must keep serving: that is so if the node has an inventory file, or if the script has signed a server. Any other
+// configuration may be replaced immediately. Only Await needs the options from Mirror on.
 func FindFormer(o FormerOptions) (*Former, error) {
 	f := &Former{o: o, droplets: slices.Clone(o.Droplets), replaced: true, gone: map[int64]bool{}}
 	content, err := os.ReadFile(o.ConfigFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	if err == nil && o.InventoryFile != "" && !haproxy.IsOwnFile(content) {
+	isFromScript := o.InventoryFile != "" || scriptServer.Match(content)
+	if err == nil && isFromScript && !haproxy.IsOwnFile(content) {
 		f.droplets = append(f.droplets, haproxy.DropletIDs(content)...)
 		f.replaced = len(f.droplets) == 0
 		if !o.OwnTemplate {
@@ -68,6 +75,9 @@ func FindFormer(o FormerOptions) (*Former, error) {
 	}
 	return f, nil
 }
+
+// IsKept reports whether the script's configuration keeps serving until Await returns. It is false for a nil Former.
+func (f *Former) IsKept() bool { return f != nil && !f.replaced }
 
 // formerInterval is how often the former configuration is checked for whether it can go.
 const formerInterval = time.Second
@@ -118,9 +128,13 @@ func (f *Former) missing(ctx context.Context) (why, fix string) {
 	importing, refused := f.sortDroplets(ctx, state)
 	switch {
 	case len(refused) > 0:
-		return fmt.Sprintf("some of its droplets could not be imported: %s", strings.Join(refused, ", ")),
-			fmt.Sprintf("see `doproxy events` for the reason; import them with `doproxy droplet import FILE`, or remove them from %s and %s and "+
-				"restart the agent", f.o.ConfigFile, f.o.InventoryFile)
+		files := f.o.ConfigFile
+		if f.o.InventoryFile != "" {
+			files += " and " + f.o.InventoryFile
+		}
+		return fmt.Sprintf("some of its droplets are not imported: %s", strings.Join(refused, ", ")),
+			fmt.Sprintf("import them with `doproxy droplet import FILE`, or remove them from %s and restart the agent; "+
+				"`doproxy events` shows why an import failed", files)
 	case importing > 0:
 		return fmt.Sprintf("%d of its %d droplets are being imported", importing, len(f.droplets)), ""
 	case len(f.ports) > 0:

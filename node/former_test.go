@@ -4,10 +4,15 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -54,6 +59,51 @@ func TestFormerStaysWhileDropletsWouldFail(t *testing.T) {
 		}
 		if d := f.withServing(state).Droplets.Get("127.0.0.1"); d.Phase != inventory.Serving || state.Droplets.Get("127.0.0.1").Phase != inventory.Booting {
 			t.Errorf("%s: a droplet that served is shown as %s", test.what, d.Phase)
+		}
+	}
+}
+
+// The script's configuration is kept even on a node that has no inventory file, as after `setup --join`. Others are replaced.
+func TestFormerKeepsOnlyTheScriptsConfiguration(t *testing.T) {
+	const (
+		head     = "frontend www\n  bind :80\n  bind :443\n  default_backend app\nbackend app\n"
+		unsigned = "  server www-7 10.0.0.7:80 check"
+		signed   = unsigned + " # id:7, hostname:auto-nginx-0\n"
+	)
+	type decision struct {
+		IsKept       bool
+		Droplets     []int64
+		MissingPorts []string
+	}
+	kept := decision{true, []int64{7}, []string{"443"}}
+	for name, test := range map[string]struct {
+		content, inventoryFile string
+		want                   decision
+	}{
+		"the script's":                       {head + signed, "inventory", kept},
+		"the script's, without an inventory": {head + signed, "", kept},
+		"an edited template":                 {head + unsigned, "inventory", kept},
+		"handwritten, with similar names":    {head + unsigned, "", decision{}},
+		"a server that is commented out":     {head + "#" + signed + unsigned, "", decision{}},
+		"the script's, without droplets":     {head, "inventory", decision{}},
+		"doproxy's":                          {"# Written by doproxy.\n" + head + signed, "inventory", decision{}},
+	} {
+		file := filepath.Join(t.TempDir(), "haproxy.cfg")
+		if err := os.WriteFile(file, []byte(test.content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		base := haproxy.Config{Binds: []haproxy.Bind{{Address: "*:80"}}}
+		f, err := FindFormer(FormerOptions{ConfigFile: file, InventoryFile: test.inventoryFile, Base: base})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		var got decision
+		if f.IsKept() {
+			got = decision{true, f.droplets, f.ports}
+		}
+		if diff := cmp.Diff(test.want, got); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
 	}
 }
