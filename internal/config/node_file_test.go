@@ -1,6 +1,11 @@
 package config
 
-import "testing"
+import (
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+)
 
 func TestFileShared(t *testing.T) {
 	f, err := Decode("doproxy.yml", []byte(`
@@ -47,6 +52,41 @@ func TestHasClusterKey(t *testing.T) {
 	} {
 		if got := HasClusterKey([]byte(text)); got != want {
 			t.Errorf("%q: %t", text, got)
+		}
+	}
+}
+
+// A new key of doproxy.yml must be shared, stored elsewhere, or reported as missing.
+func TestNoKeyIsDroppedSilently(t *testing.T) {
+	elsewhere := append([]string{"token", "inventory_file", "ssh_key_ids", "userdata_file"}, clusterKeys...)
+	for _, field := range reflect.VisibleFields(reflect.TypeFor[File]()) {
+		key, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		if slices.Contains(elsewhere, key) {
+			continue
+		}
+		var f File
+		setNonZero(reflect.ValueOf(&f).Elem().FieldByIndex(field.Index))
+
+		shared := f.Shared()
+		if got := f.KeysMissingFrom(shared); len(got) == 0 && !reflect.DeepEqual(f, shared) {
+			t.Errorf("%s: got no missing keys, want those that Shared drops", key)
+		}
+	}
+}
+
+// setNonZero sets the strings, flags and numbers in a value.
+func setNonZero(v reflect.Value) {
+	switch {
+	case !v.CanSet():
+	case v.Kind() == reflect.String:
+		v.SetString("x")
+	case v.Kind() == reflect.Bool:
+		v.SetBool(true)
+	case v.CanInt():
+		v.SetInt(1)
+	case v.Kind() == reflect.Struct:
+		for i := range v.NumField() {
+			setNonZero(v.Field(i))
 		}
 	}
 }

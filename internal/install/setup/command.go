@@ -23,6 +23,10 @@ use doproxy apply to change an existing one. The other keys configure the node. 
 --join, all settings come from the cluster. An existing handwritten doproxy.yml is saved
 as doproxy.yml.former.
 
+If FILE is from the DOProxy script of 2015, a new cluster imports the droplets in its
+inventory_file. HAProxy keeps the script's configuration until doproxy serves them all,
+even with --yes. See doproxy help docs/migrating.md.
+
 Secrets are read from a prompt or standard input: the DigitalOcean token or, with --join,
 a join token from ` + "`doproxy cluster token`" + ` on an existing load balancer.`,
 		Example: "  doproxy setup\n  doproxy setup --no-cloud web.yml\n  ssh root@lb-1 doproxy cluster token | doproxy setup --join",

@@ -56,7 +56,7 @@ func (s *setup) startHAProxy(ctx context.Context) error {
 		return err
 	}
 	changed, err := write(dropIn, unit, 0o644)
-	if err != nil || !changed && exists(masterSocket) {
+	if err != nil || !changed && hasAgentsMasterSocket() {
 		return err
 	}
 	if err := run(ctx, "systemctl", "daemon-reload"); err != nil {
@@ -65,11 +65,25 @@ func (s *setup) startHAProxy(ctx context.Context) error {
 	return run(ctx, "systemctl", "restart", "haproxy")
 }
 
+// hasAgentsMasterSocket reports whether HAProxy has started with the drop-in. Without it, the socket is missing or belongs to root.
+func hasAgentsMasterSocket() bool {
+	info, err := os.Stat(masterSocket)
+	if err != nil {
+		return false
+	}
+	owner, hasOwner := info.Sys().(*syscall.Stat_t)
+	return hasOwner && owner.Uid != 0
+}
+
 // readyTime is how long HAProxy may take until it serves as the cluster wants it.
 const readyTime = time.Minute
 
 // awaitHAProxy returns the first address at which HAProxy takes clients, once it does so by the cluster's configuration.
 func (s *setup) awaitHAProxy(ctx context.Context, cfg *config.Config) (string, error) {
+	if err := s.awaitTakeover(ctx, cfg); err != nil {
+		return "", err
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, readyTime)
 	defer cancel()
 	for {

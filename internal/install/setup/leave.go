@@ -163,6 +163,9 @@ func (l *leaving) removeFiles(ctx context.Context, _ bool) error {
 	if err := remove(append(saved, agent.RotatedTokenPath(state), tokenFile, foundingFile, configFile)...); err != nil {
 		return err
 	}
+	if err := removeImport(configFile); err != nil {
+		return err
+	}
 	for _, name := range deploy.Units() {
 		unit := filepath.Join(ownUnits, name)
 		if data, err := os.ReadFile(unit); err == nil && bytes.HasPrefix(data, []byte(deploy.SetupMark)) {

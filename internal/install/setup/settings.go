@@ -84,6 +84,9 @@ func (s *setup) readFile() (err error) {
 	f.NoCloud = s.noCloud
 	if s.options.file == "" && exists(configFile) || isMember() { // the file in place may have been changed since
 		err = s.keepFile()
+		if s.options.file != "" {
+			s.console.Noticef("this node is already set up, so it keeps %s and ignores the node's keys in %s", configFile, s.options.file)
+		}
 	} else {
 		err = s.use(f)
 	}
@@ -144,6 +147,10 @@ func (s *setup) use(f config.File) error {
 	}
 	if s.api {
 		own.API.Listen, own.API.TLS = []string{"0.0.0.0:7475"}, &config.TLS{Auto: true}
+	}
+	if keys := f.KeysMissingFrom(own); len(keys) > 0 && !s.join {
+		s.console.Warnf("these keys of %s are not used: %s. If this node needs one, add it to %s afterwards, and restart the agent",
+			s.options.file, strings.Join(keys, ", "), configFile)
 	}
 	data, err := own.YAML()
 	s.file = append([]byte(fileHead), data...)

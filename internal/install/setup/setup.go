@@ -46,6 +46,10 @@ type setup struct {
 	joinToken string
 	// document is what a new cluster gets: a file of `doproxy apply`, or empty.
 	document string
+	// imported is what a new cluster takes over from the script of 2015, or nil.
+	imported *config.ScriptImport
+	// keepsScript reports that HAProxy has the script's configuration, which serves until the cluster can replace it.
+	keepsScript bool
 }
 
 func newSetup(cmd *cobra.Command, opts cli.Options, o options) *setup {
@@ -122,16 +126,18 @@ func (s *setup) prepare(ctx context.Context) error {
 			Err: errors.New("--join uses the cluster's settings: omit FILE, --api, --force, --no-cloud and the token file")}
 	}
 	served := haproxyConfig
-	if exists(dropIn) {
+	if exists(dropIn) && exists(agentConfig) {
 		served = agentConfig
 	}
 	content, err := os.ReadFile(served)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+	if err := s.prepareTakeover(ctx, served); err != nil {
+		return err
+	}
 	if servesClients(content) && !s.yes {
-		s.console.Warnf("HAProxy is already serving with %s. The cluster's pools replace that configuration; `doproxy leave` restores it", served)
-		if err := s.console.Agree(op, "Let doproxy take over?", "add --yes to let doproxy take over"); err != nil {
+		if err := s.confirmTakeover(served); err != nil {
 			return err
 		}
 	}
@@ -226,6 +232,11 @@ func (s *setup) startAgent(ctx context.Context) error {
 	if err := s.decideFounder(ctx); err != nil {
 		return err
 	}
+	if s.imported != nil {
+		if err := addImport(configFile, s.imported); err != nil {
+			return err
+		}
+	}
 	if err := run(ctx, "systemctl", "daemon-reload"); err != nil {
 		return err
 	}
@@ -255,8 +266,7 @@ func (s *setup) enter(ctx context.Context) error {
 	}
 	isFounder := exists(foundingFile)
 	if err == nil && isFounder && s.document != "" {
-		err = doproxy(ctx, cfg, nil, out, errs, "apply", "--at-once", "--wait-pools-only",
-			"--no-wait="+strconv.FormatBool(s.noWait), "-f", s.document)
+		err = s.applyDocument(ctx, cfg, out, errs)
 	}
 	if err != nil {
 		return err
@@ -271,8 +281,31 @@ func (s *setup) enter(ctx context.Context) error {
 	return s.finish(cfg, address)
 }
 
+// applyDocument gives a new cluster the pools and settings of FILE.
+func (s *setup) applyDocument(ctx context.Context, cfg *config.Config, out, errs io.Writer) error {
+	if s.imported != nil {
+		if err := s.awaitImport(ctx, cfg); err != nil {
+			return err
+		}
+	}
+
+	// No droplet is reported as serving while HAProxy keeps the script's configuration.
+	skipsWait := s.noWait || s.keepsScript
+	err := doproxy(ctx, cfg, nil, out, errs, "apply", "--at-once", "--wait-pools-only",
+		"--no-wait="+strconv.FormatBool(skipsWait), "-f", s.document)
+	if err != nil || !s.keepsScript {
+		return err
+	}
+
+	// The pool may need a correction before it can take over, which the next setup must not undo.
+	return remove(foundingFile)
+}
+
 // finish records and says that the setup is done, and how the next machine is added.
 func (s *setup) finish(cfg *config.Config, address string) error {
+	if err := removeImport(configFile); err != nil {
+		return err
+	}
 	if err := remove(foundingFile); err != nil {
 		return err
 	}
@@ -282,6 +315,9 @@ func (s *setup) finish(cfg *config.Config, address string) error {
 		return s.console.JSON(map[string]any{"node": cfg.Node, "address": address, "next": next})
 	}
 	s.console.Printf("%s is a load balancer: HAProxy listens on %s.\n", cfg.Node, address)
+	if s.imported != nil {
+		s.console.Printf("Pool %s has the script's droplets: list them with `doproxy droplet list`.\n", config.OldPool)
+	}
 	switch {
 	case s.join:
 	case cfg.Store != config.StoreRaft:
