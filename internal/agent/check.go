@@ -44,7 +44,8 @@ func (c *checker) run(ctx context.Context) {
 	for _, warning := range c.cfg.Warnings {
 		c.Warnf("%s", warning)
 	}
-	c.haproxy()
+	loaded, _ := config.DropInFile() // loading the configuration has reported an error
+	c.haproxy(loaded)
 	c.addresses(ctx)
 	c.store()
 	if c.token(ctx) {
@@ -53,15 +54,18 @@ func (c *checker) run(ctx context.Context) {
 	c.cluster(ctx)
 }
 
-// haproxy says what keeps the agent from commanding HAProxy.
-func (c *checker) haproxy() {
+// haproxy says what keeps the agent from commanding HAProxy. loaded is the file that the drop-in has HAProxy load, or empty.
+func (c *checker) haproxy(loaded string) {
 	h := c.cfg.HAProxy
 	if h.Binary == "" && !filepath.IsAbs(haproxy.FindBinary()) {
 		c.Warnf("HAProxy is not installed: run apt-get install haproxy, or set haproxy.binary")
 	}
 	if _, err := os.Stat(h.MasterSocket); h.Mode == config.Systemd && errors.Is(err, fs.ErrNotExist) {
-		c.Warnf("the master socket %s is missing, so the agent cannot reload HAProxy: install deploy/haproxy-override.conf as "+
-			"/etc/systemd/system/haproxy.service.d/doproxy.conf, then run systemctl daemon-reload and systemctl restart haproxy", h.MasterSocket)
+		c.Warnf("the master socket %s is missing, so the agent cannot reload HAProxy: run `doproxy setup`, which restarts HAProxy with it",
+			h.MasterSocket)
+	}
+	if _, err := os.Stat(h.ConfigFile); h.ConfigFile == loaded && errors.Is(err, fs.ErrNotExist) {
+		c.Errorf("HAProxy cannot start, because doproxy's drop-in has it load %s, which does not exist: run `doproxy setup`", loaded)
 	}
 	if warning := haproxy.ReplacementWarning(h.ConfigFile); warning != "" {
 		c.Warnf("%s", warning)

@@ -51,3 +51,24 @@ func TestServiceSettings(t *testing.T) {
 		t.Errorf("got %s", all)
 	}
 }
+
+// Installing the drop-in alone stops HAProxy from starting, so a check neither advises nor approves that.
+func TestCheckOfDropInWithoutItsFile(t *testing.T) {
+	dir := t.TempDir()
+	h := config.HAProxy{Mode: config.Systemd, Binary: "haproxy", MasterSocket: dir + "/master.sock", ConfigFile: dir + "/doproxy.cfg"}
+
+	before := checker{cfg: &config.Config{HAProxy: h}}
+	before.haproxy("")
+	if got, want := strings.Join(before.Warnings, "; "), "run `doproxy setup`"; !strings.Contains(got, want) {
+		t.Errorf("without the drop-in: got the warnings %q, want %q", got, want)
+	}
+	if len(before.Errors) > 0 {
+		t.Errorf("without the drop-in: got the errors %q, want none", before.Errors)
+	}
+
+	after := checker{cfg: &config.Config{HAProxy: h}}
+	after.haproxy(h.ConfigFile)
+	if got, want := strings.Join(after.Errors, "; "), "HAProxy cannot start"; !strings.Contains(got, want) {
+		t.Errorf("with the drop-in: got the errors %q, want %q", got, want)
+	}
+}

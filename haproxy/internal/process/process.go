@@ -101,8 +101,8 @@ func (e *External) Start(ctx context.Context) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("%w for this user: install deploy/haproxy-override.conf as /etc/systemd/system/haproxy.service.d/doproxy.conf, "+
-			"then systemctl daemon-reload and systemctl restart haproxy: %w", ErrNotRunning, err)
+		return fmt.Errorf("%w for this user: run `doproxy setup` on this node, which restarts HAProxy with a master socket for the agent: %w",
+			ErrNotRunning, err)
 	case isAbandoned(err):
 		return fmt.Errorf("%w: its supervisor has to start it: %w", ErrNotRunning, err)
 	}
