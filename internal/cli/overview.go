@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/model/lists"
 )
 
@@ -41,4 +42,7 @@ func printOverview(root *cobra.Command) {
 		"Run `doproxy help NAME` for a command or topic.\n"+
 		"Run `doproxy help docs` for the manual.\n"+
 		"Run `doproxy help --all` for all commands and the global flags.\n", topics)
+	if session.IsBesideScript() {
+		fmt.Fprintln(w, "Run `doproxy help docs/migrating.md` for the DOProxy script's print, create and delete.")
+	}
 }

@@ -59,7 +59,7 @@ func (c *CLI) Run(f func(s *Session, args []string) error, formats ...string) fu
 		defer cancel()
 		s.Ctx, s.Out.Done = ctx, ctx.Done()
 		if err = f(s, args); err != nil {
-			err = s.withUnfinishedLaunch(s.Fail(err))
+			err = withMigrationGuide(s.withUnfinishedLaunch(s.Fail(err)))
 		} else {
 			s.refreshContext()
 		}
