@@ -22,6 +22,8 @@ import (
 var (
 	// mention matches "doproxy" and the words after it. A backtick or <code> marks it as a command, where it may otherwise be prose.
 	mention = regexp.MustCompile("(?m)(`|<code>|^|[\\s(\"'/])doproxy((?:(?: +|\n(?:// )?)[a-z][a-z-]*\\b)+)([^`\n|;,.)]*)")
+	// scriptCommand matches the commands of the script of 2015, which the migration guide shows to its users.
+	scriptCommand = regexp.MustCompile(`doproxy (print|create|delete)\b`)
 	// textFiles are the extensions of the other files that users read.
 	textFiles = []string{".md", ".html", ".js", ".yml", ".proto", ".sh"}
 	// notScanned are the paths that have earlier spellings on purpose, or that users do not read.
@@ -39,6 +41,9 @@ func TestMessagesUseTaughtNames(t *testing.T) {
 			return err
 		}
 		text := userText(t, path)
+		if entry.Name() == "migrating.md" {
+			text = scriptCommand.ReplaceAllString(text, "")
+		}
 		found += len(mention.FindAllString(text, -1))
 		for _, problem := range untaughtNames(root, text) {
 			t.Errorf("%s: %s", strings.TrimPrefix(path, "../../"), problem)

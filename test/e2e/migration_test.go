@@ -1,0 +1,414 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/digitalocean/godo"
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/doproxy/doproxy/cloud/dosim"
+	"github.com/doproxy/doproxy/cloud/dosim/machine"
+	"github.com/doproxy/doproxy/cloud/dosim/machine/machinetest"
+	"github.com/doproxy/doproxy/internal/testutil/rerun"
+)
+
+const migratingPage = "docs/migrating.md"
+
+var (
+	scriptFile      = runBlock(migratingPage, "From DOProxy", 0)
+	migrationSteps  = runBlock(migratingPage, "Steps", 0)
+	scriptCommands  = runBlock(migratingPage, "Steps", 1)
+	migrationToken  = runBlock(migratingPage, "Add a load balancer", 0)
+	migrationJoin   = runBlock(migratingPage, "Add a load balancer", 1)
+	migrationReturn = runBlock(migratingPage, "Return to the script", 0)
+	_               = skipBlock(migratingPage, "From a managed load balancer or autoscale pool", 0, "it needs a managed load balancer")
+)
+
+// scriptDirectory is where the script of 2015 is. The agent cannot read it.
+const scriptDirectory = "/root/doproxy"
+
+// scriptReload stands in for `ruby doproxy.rb reload`: it writes haproxy.cfg from the inventory, and reloads HAProxy. Like the script's,
+// its configuration binds only the public address. The arguments are the API's URL, the token and that address.
+const scriptReload = `#!/bin/sh
+set -eu
+[ "$*" = 'doproxy.rb reload' ]
+cat >haproxy.cfg <<END
+global
+  chroot /var/lib/haproxy
+  stats socket /run/haproxy/admin.sock mode 660 level admin
+  user haproxy
+  group haproxy
+  daemon
+defaults
+  mode http
+  option http-server-close
+  timeout connect 5s
+  timeout client 50s
+  timeout server 50s
+  stats uri /stats
+frontend www-http
+  bind %[3]s:80
+  default_backend www-backend
+backend www-backend
+END
+while read -r id; do
+  curl -fsS -H 'Authorization: Bearer %[2]s' "%[1]s/v2/droplets/$id" | python3 -c 'import json, sys
+d = json.load(sys.stdin)["droplet"]
+ip = next(n["ip_address"] for n in d["networks"]["v4"] if n["type"] == "private")
+print("  server www-{id} {ip}:80 check # id:{id}, hostname:{name}".format(ip=ip, **d))' >>haproxy.cfg
+done <inventory
+cp haproxy.cfg /etc/haproxy/haproxy.cfg
+systemctl reload haproxy
+`
+
+// scriptSite is a simulated DigitalOcean with sites of the script of 2015.
+type scriptSite struct {
+	*packaged
+	standIns standIns
+}
+
+func startScriptSite(t *testing.T) *scriptSite {
+	t.Helper()
+	s := &scriptSite{packaged: &packaged{T: t, cloud: startHub(t).StartCloud(dosim.Options{DropletPort: 80})}}
+	key, _, err := s.cloud.API.Keys.Create(t.Context(), &godo.KeyCreateRequest{
+		Name: "admin", PublicKey: "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAABAgMEBQYHCAkKCwwNDg8QERITFBUWFxgZGhscHR4f",
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	// Droplets of this image are HTTP servers of the simulator, and no machines.
+	s.standIns = standIns{token: dosim.DefaultToken, sshKeyID: strconv.Itoa(key.ID), image: "ubuntu-24-04-x64"}
+	return s
+}
+
+// create creates droplets without tags, as the script does.
+func (s *scriptSite) create(image string, names ...string) (ids []int) {
+	s.Helper()
+	created, _, err := s.cloud.API.Droplets.CreateMultiple(s.Context(), &godo.DropletMultiCreateRequest{
+		Names: names, Region: "nyc3", Size: "s-1vcpu-1gb", Image: godo.DropletCreateImage{Slug: image},
+	})
+	if err != nil {
+		s.Fatal(err)
+	}
+	for _, d := range created {
+		ids = append(ids, d.ID)
+	}
+	return ids
+}
+
+// boot returns Debian 13 machines that have the package file in scriptDirectory.
+func (s *scriptSite) boot(names ...string) (all []*machinetest.Machine) {
+	s.Helper()
+	deb := debianPackage(s.T)
+	for _, id := range s.create("debian-13-x64", names...) {
+		_, m := s.cloud.Await(id)
+		m.Run("mkdir", "-m", "700", scriptDirectory)
+		m.Copy(deb, filepath.Join(scriptDirectory, filepath.Base(deb)))
+		all = append(all, m)
+	}
+	return all
+}
+
+func (s *scriptSite) write(m *machinetest.Machine, path, text string) {
+	s.Helper()
+	if err := os.WriteFile(m.Path(path), []byte(text), 0o700); err != nil {
+		s.Fatal(err)
+	}
+}
+
+// serveByScript has a machine serve new droplets as the script leaves it, and returns their IDs.
+func (s *scriptSite) serveByScript(m *machinetest.Machine, names ...string) []int {
+	s.Helper()
+	ids, inventory := s.create(s.standIns.image, names...), ""
+	for _, id := range ids {
+		inventory += strconv.Itoa(id) + "\n"
+	}
+	m.Run("apt-get", "install", "-y", "haproxy", "curl")
+	eventually(s.T, "the script's droplets serve", func() error {
+		for _, d := range s.cloud.Droplets() {
+			if slices.Contains(ids, d.ID) && d.App != "serving" {
+				return fmt.Errorf("got %s for %s, want serving", d.App, d.Name)
+			}
+		}
+		return nil
+	})
+
+	simulator := fmt.Sprintf("digitalocean: {url: %q, allow_addresses: [198.18.0.0/15], metadata_url: %q}\n",
+		machine.CloudURL+"/", machine.MetadataURL)
+	s.write(m, scriptDirectory+"/doproxy.yml", scriptFile.printed(s.T, s.standIns)+simulator)
+	s.write(m, scriptDirectory+"/inventory", inventory)
+	s.write(m, scriptDirectory+"/user-data.yml", "#cloud-config\n")
+	s.write(m, "/usr/local/bin/ruby", fmt.Sprintf(scriptReload, machine.CloudURL, dosim.DefaultToken, m.Addresses[0]))
+	s.mustType(m, "", "ruby doproxy.rb reload")
+	eventually(s.T, "the script's site serves", func() error { return s.ask(m.Addresses[0].String()) })
+	return ids
+}
+
+// shell runs commands in scriptDirectory until one fails.
+func (s *scriptSite) shell(m *machinetest.Machine, input, commands string) (string, error) {
+	ctx, cancel := context.WithTimeout(s.Context(), 5*time.Minute)
+	defer cancel()
+	cmd := m.Command(ctx, "sh", "-ec", "cd "+scriptDirectory+"\n"+commands)
+	cmd.Stdin, cmd.WaitDelay = strings.NewReader(input), time.Second
+	out, err := cmd.CombinedOutput()
+	s.Logf("%s: %s\n%s", m.Name, commands, out)
+	return string(out), err
+}
+
+func (s *scriptSite) mustType(m *machinetest.Machine, input, commands string) string {
+	s.Helper()
+	out, err := s.shell(m, input, commands)
+	if err != nil {
+		s.Fatalf("%s: got %v, want success of:\n%s", m.Name, err, commands)
+	}
+	return out
+}
+
+// follow runs a block of the page.
+func (s *scriptSite) follow(m *machinetest.Machine, input string, b pageBlock) string {
+	s.Helper()
+	return s.mustType(m, input, b.printed(s.T, s.standIns))
+}
+
+// mustFail runs commands that are to fail with a message.
+func (s *scriptSite) mustFail(m *machinetest.Machine, input, commands, want string) {
+	s.Helper()
+	if out, err := s.shell(m, input, commands); err == nil || !strings.Contains(out, want) {
+		s.Fatalf("%s: got %v and %q, want a failure with %q", commands, err, out, want)
+	}
+}
+
+var printedID = regexp.MustCompile(`[ (]id: (\d+)`)
+
+// printedIDs returns the droplets that `doproxy print` lists.
+func printedIDs(m *machinetest.Machine) (ids []int) {
+	for _, match := range printedID.FindAllStringSubmatch(m.Run("doproxy", "print"), -1) {
+		id, _ := strconv.Atoi(match[1])
+		ids = append(ids, id)
+	}
+	return slices.Sorted(slices.Values(ids))
+}
+
+// failedRequest is a request that got no 200.
+type failedRequest struct {
+	begin, end time.Time
+	err        error
+}
+
+// watch sends requests to a machine until stop is called, or the test ends.
+func (s *scriptSite) watch(m *machinetest.Machine) (stop func() []failedRequest) {
+	ctx, cancel := context.WithCancel(s.Context())
+	var clients sync.WaitGroup
+	failures := make([][]failedRequest, 2)
+	for i := range failures {
+		clients.Go(func() {
+			for ; ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
+				begin := time.Now()
+				if err := s.ask(m.Addresses[0].String()); err != nil {
+					failures[i] = append(failures[i], failedRequest{begin, time.Now(), err})
+				}
+			}
+		})
+	}
+	s.Cleanup(clients.Wait)
+	return func() []failedRequest {
+		cancel()
+		clients.Wait()
+		return slices.SortedFunc(slices.Values(slices.Concat(failures...)), func(a, b failedRequest) int { return a.begin.Compare(b.begin) })
+	}
+}
+
+// checkOnlyRestartFails fails the test for requests that failed outside HAProxy's last restart, and logs for how long the others did.
+func (s *scriptSite) checkOnlyRestartFails(m *machinetest.Machine, failures []failedRequest) {
+	s.Helper()
+	timestamp := func(property string) time.Time {
+		at, err := time.Parse("Mon 2006-01-02 15:04:05.999999 MST",
+			m.Run("systemctl", "show", "--timestamp=us+utc", "--value", "--property", property, "haproxy"))
+		if err != nil {
+			s.Fatal(err)
+		}
+		return at
+	}
+	stopped, started := timestamp("ActiveExitTimestamp"), timestamp("ActiveEnterTimestamp")
+	if len(failures) > 0 {
+		s.Logf("%d requests failed within %v; the restart took %v",
+			len(failures), failures[len(failures)-1].end.Sub(failures[0].begin), started.Sub(stopped))
+	}
+
+	s.checkNoneFails(slices.DeleteFunc(failures, func(f failedRequest) bool { return f.end.After(stopped) && f.begin.Before(started) }))
+}
+
+func (s *scriptSite) checkNoneFails(failures []failedRequest) {
+	s.Helper()
+	if len(failures) > 0 {
+		rerun.Forbid(s.T, rerun.FailedRequest)
+		s.Errorf("got %d failed requests, want 0; the first at %s: %v", len(failures), failures[0].begin.Format(time.StampMicro), failures[0].err)
+	}
+}
+
+// TestMigration follows docs/migrating.md on a site under load, and adds a load balancer.
+//
+//test:schedule alone (its machines would starve the clusters of other tests)
+//test:tier release
+//test:part machines
+func TestMigration(t *testing.T) {
+	t.Parallel()
+	s := startScriptSite(t)
+	machines := s.boot("lb-1", "lb-2")
+	first, second := machines[0], machines[1]
+	droplets := s.serveByScript(first, "auto-nginx-0", "auto-nginx-1", "auto-nginx-1") // the script reuses names after a delete
+	stop := s.watch(first)
+
+	said := s.follow(first, "", migrationSteps)
+	if want := "not used: haproxy_cfg_path, haproxy_cfg_file, haproxy_template_file"; !strings.Contains(said, want) {
+		t.Errorf("got %q, want %q", said, want)
+	}
+	if diff := cmp.Diff(droplets, printedIDs(first)); diff != "" {
+		t.Fatalf("imported droplets (-want +got):\n%s", diff)
+	}
+	if said, want := s.mustType(first, "", "doproxy setup doproxy.yml"), "is not imported"; !strings.Contains(said, want) {
+		t.Errorf("a second setup: got %q, want %q", said, want)
+	}
+
+	s.follow(first, "", scriptCommands)
+	if got := printedIDs(first); len(got) != len(droplets) || slices.Equal(got, droplets) {
+		t.Errorf("after create and delete: got %v, want %v with one replaced", got, droplets)
+	}
+
+	token := first.Run("sh", "-c", migrationToken.printed(t, s.standIns))
+	s.follow(second, token+"\n", migrationJoin)
+	if err := s.ask(second.Addresses[0].String()); err != nil {
+		t.Errorf("the second load balancer: got %v, want 200", err)
+	}
+	s.checkOnlyRestartFails(first, stop())
+
+	s.write(first, scriptDirectory+"/user-data.yml", "#cloud-config\n# edited\n")
+	apply := printedSpan(t, migratingPage, "Differences from the script", "doproxy apply", s.standIns)
+	if said := s.mustType(first, "", apply); !strings.Contains(said, "user_data") {
+		t.Errorf("after an edit of user-data.yml: got %q, want a change of user_data", said)
+	}
+}
+
+// TestMigrationAndReturn takes the page's way back to the script under load, after the droplets have changed.
+//
+//test:schedule alone (its machines would starve the clusters of other tests)
+//test:tier release
+//test:part machines
+func TestMigrationAndReturn(t *testing.T) {
+	t.Parallel()
+	s := startScriptSite(t)
+	m := s.boot("lb-1")[0]
+	s.serveByScript(m, "auto-nginx-0")
+	s.follow(m, "", migrationSteps)
+	stop := s.watch(m)
+	s.follow(m, "", scriptCommands)
+	droplets := printedIDs(m)
+
+	s.follow(m, "", migrationReturn)
+	if got, want := m.Run("cat", scriptDirectory+"/inventory"), strconv.Itoa(droplets[0]); got != want {
+		t.Errorf("got the inventory %q, want %q", got, want)
+	}
+	s.mustType(m, "", "ruby doproxy.rb reload")
+	if got := m.Run("curl", "-fsS", "http://"+m.Addresses[0].String()+"/stats"); !strings.Contains(got, "www-backend") {
+		t.Errorf("got %q, want the script's statistics page", got)
+	}
+	s.checkNoneFails(stop())
+}
+
+// TestMigrationMistakes checks that no other setup takes the script's site down.
+//
+//test:schedule alone (its machines would starve the clusters of other tests)
+//test:tier release
+//test:part machines
+func TestMigrationMistakes(t *testing.T) {
+	t.Parallel()
+	s := startScriptSite(t)
+	machines := s.boot("lb-1", "lb-2")
+	first, second := machines[0], machines[1]
+	s.serveByScript(first, "auto-nginx-0")
+	s.serveByScript(second, "other-0")
+	s.mustType(first, "", "apt-get install -y ./doproxy_*_amd64.deb; cp doproxy.yml inventory user-data.yml /etc/doproxy; doproxy setup --yes")
+	stop := s.watch(second)
+
+	s.mustType(second, "", "apt-get install -y ./doproxy_*_amd64.deb")
+	s.mustFail(second, "", "doproxy print", "docs/migrating.md")
+	s.mustFail(second, dosim.DefaultToken+"\n", "doproxy setup --yes", "would not import them")
+	s.mustFail(second, "", "cp doproxy.yml user-data.yml /tmp; doproxy setup --yes /tmp/doproxy.yml", "/tmp/inventory")
+	if got := second.Run("ls", "-A", "/etc/doproxy"); got != "" {
+		t.Errorf("after rejected setups: got %q in /etc/doproxy, want nothing", got)
+	}
+
+	s.mustFail(second, first.Run("doproxy", "cluster", "token")+"\n", "doproxy setup --join --yes", "some of its droplets are not imported")
+	s.mustType(second, "", "doproxy droplet import --yes inventory; doproxy setup --join --yes")
+	s.checkOnlyRestartFails(second, stop())
+}
+
+// TestMigrationOfAnotherPort has the script's configuration listen on a second port, which holds the takeover back. Running setup again
+// must not undo a correction of the pool.
+//
+//test:schedule alone (its machines would starve the clusters of other tests)
+//test:tier release
+//test:part machines
+func TestMigrationOfAnotherPort(t *testing.T) {
+	t.Parallel()
+	s := startScriptSite(t)
+	m := s.boot("lb-1")[0]
+	s.serveByScript(m, "auto-nginx-0")
+	s.mustType(m, "", `sed -i '/^frontend/a bind :8080' /etc/haproxy/haproxy.cfg; systemctl reload haproxy`)
+	stop := s.watch(m)
+
+	s.mustFail(m, "", migrationSteps.printed(t, s.standIns), "it also listens on port 8080")
+	s.mustType(m, "", `sed 's/s-1vcpu-1gb/s-1vcpu-2gb/' doproxy.yml >corrected.yml; doproxy apply --no-wait -f corrected.yml
+echo 'haproxy: {bind: ["*:80", "*:8080"]}' >>/etc/doproxy/doproxy.yml`)
+	if said, want := s.mustType(m, "", "doproxy setup --yes doproxy.yml"), "differs in pool web"; !strings.Contains(said, want) {
+		t.Errorf("got %q, want %q", said, want)
+	}
+	if err := s.ask(m.Addresses[0].String() + ":8080"); err != nil {
+		t.Errorf("port 8080: got %v, want 200", err)
+	}
+	s.checkOnlyRestartFails(m, stop())
+}
+
+// TestMigrationBegunByHand starts the agent and installs the drop-in without `setup`, and follows the advice that this gets.
+//
+//test:schedule alone (its machines would starve the clusters of other tests)
+//test:tier release
+//test:part machines
+func TestMigrationBegunByHand(t *testing.T) {
+	t.Parallel()
+	s := startScriptSite(t)
+	m := s.boot("lb-1")[0]
+	droplets := s.serveByScript(m, "auto-nginx-0")
+	stop := s.watch(m)
+
+	s.mustType(m, "", `apt-get install -y ./doproxy_*_amd64.deb
+install -m 640 -g doproxy doproxy.yml inventory user-data.yml /etc/doproxy
+systemctl start doproxy`)
+	eventually(t, "status advises setup", func() error {
+		out, _ := m.Command(t.Context(), "doproxy", "status").CombinedOutput()
+		if got, want := strings.Join(strings.Fields(string(out)), " "), "run `doproxy setup`"; !strings.Contains(got, want) {
+			return fmt.Errorf("got %q, want %q", got, want)
+		}
+		return nil
+	})
+
+	m.Run("mkdir", "-p", "/etc/systemd/system/haproxy.service.d")
+	m.Copy("../../deploy/haproxy-override.conf", "/etc/systemd/system/haproxy.service.d/doproxy.conf")
+	s.mustFail(m, "", "doproxy agent --check --config /etc/doproxy/doproxy.yml", "HAProxy cannot start")
+
+	s.mustType(m, "", "doproxy setup --yes /etc/doproxy/doproxy.yml; doproxy create")
+	if got := printedIDs(m); !slices.Contains(got, droplets[0]) {
+		t.Errorf("got the droplets %v, want %d among them", got, droplets[0])
+	}
+	s.checkOnlyRestartFails(m, stop())
+}
