@@ -85,8 +85,8 @@ func setNonZero(v reflect.Value) {
 	case v.CanInt():
 		v.SetInt(1)
 	case v.Kind() == reflect.Struct:
-		for i := range v.NumField() {
-			setNonZero(v.Field(i))
+		for _, field := range v.Fields() {
+			setNonZero(field)
 		}
 	}
 }

@@ -344,6 +344,8 @@ func TestMigrationMistakes(t *testing.T) {
 	s.mustFail(second, "", "doproxy print", "docs/migrating.md")
 	s.mustFail(second, dosim.DefaultToken+"\n", "doproxy setup --yes", "would not import them")
 	s.mustFail(second, "", "cp doproxy.yml user-data.yml /tmp; doproxy setup --yes /tmp/doproxy.yml", "/tmp/inventory")
+	s.mustFail(second, "", "echo '  reqadd X-Old: yes' >>/etc/haproxy/haproxy.cfg; doproxy setup --yes doproxy.yml", "would not start again")
+	s.mustType(second, "", "cp haproxy.cfg /etc/haproxy")
 	if got := second.Run("ls", "-A", "/etc/doproxy"); got != "" {
 		t.Errorf("after rejected setups: got %q in /etc/doproxy, want nothing", got)
 	}
