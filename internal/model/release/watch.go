@@ -82,7 +82,7 @@ func (w *Watch) Observe(st *inventory.State, p *inventory.Pool, now time.Time) *
 	r := CurrentRollout(st, p)
 	serving := servingNew(st, r)
 	subject := fmt.Sprint(Period(r), p.RolloutChecks()) // earlier probes say nothing about other checks
-	if r.Phase == inventory.RolloutComplete { // each replacement may boot another build of the image
+	if r.Phase == inventory.RolloutComplete {           // each replacement may boot another build of the image
 		subject = fmt.Sprint(r.Generation, serving)
 	}
 
