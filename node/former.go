@@ -46,6 +46,8 @@ type Former struct {
 	replaced bool           // doproxy's configuration may be in force
 	gone     map[int64]bool // the cloud has no such droplet
 	ports    []string       // where it takes clients, and doproxy's would not
+
+	lookups map[int64]lookup // of the droplets that were not gone
 }
 
 // scriptServer matches a server as the script of 2015 writes it. Its name alone proves nothing: people call servers www-1 too.
@@ -55,7 +57,7 @@ var scriptServer = regexp.MustCompile(`(?m)^[ \t]*server[ \t]+www-\d+[ \t].*#[ \
 // script's, which must keep serving: that is so if the node has an inventory file, or if the script has signed a server. Any other
 // configuration may be replaced immediately. Only Await needs the options from Mirror on.
 func FindFormer(o FormerOptions) (*Former, error) {
-	f := &Former{o: o, droplets: slices.Clone(o.Droplets), replaced: true, gone: map[int64]bool{}}
+	f := &Former{o: o, droplets: slices.Clone(o.Droplets), replaced: true, gone: map[int64]bool{}, lookups: map[int64]lookup{}}
 	content, err := os.ReadFile(o.ConfigFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -162,13 +164,34 @@ func (f *Former) sortDroplets(ctx context.Context, state *inventory.State) (impo
 		case reachable[id], f.gone[id]:
 		case requested[id]:
 			importing++
-		case f.o.IsGone(ctx, id):
+		case f.lookUpDeletion(ctx, id):
 			f.gone[id] = true
 		default:
 			refused = append(refused, strconv.FormatInt(id, 10))
 		}
 	}
 	return importing, refused
+}
+
+// maxLookupDelay is the longest time between two lookups of a droplet. The script shares the account's rate limit.
+const maxLookupDelay = 5 * time.Minute
+
+// lookup is when to ask the cloud about a droplet again, and the delay until then.
+type lookup struct {
+	next  time.Time
+	delay time.Duration
+}
+
+// lookUpDeletion asks the cloud whether a droplet is gone, with exponential backoff. It returns false between two lookups.
+func (f *Former) lookUpDeletion(ctx context.Context, id int64) bool {
+	now := f.o.Now()
+	last := f.lookups[id]
+	if now.Before(last.next) {
+		return false
+	}
+	delay := min(max(formerInterval, 2*last.delay), maxLookupDelay)
+	f.lookups[id] = lookup{now.Add(delay), delay}
+	return f.o.IsGone(ctx, id)
 }
 
 // withServing returns the state with the former droplets as serving that HAProxy has

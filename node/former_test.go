@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"net"
 	"net/http"
 	"net/netip"
@@ -9,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -105,5 +107,36 @@ func TestFormerKeepsOnlyTheScriptsConfiguration(t *testing.T) {
 		if diff := cmp.Diff(test.want, got); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
+	}
+}
+
+// The script shares the account's limit of 5,000 calls an hour.
+func TestFormerAsksRarelyAboutDropletsThatExist(t *testing.T) {
+	now := time.Unix(1_800_000_000, 0)
+	calls := 0
+	isGone := false
+	f, err := FindFormer(FormerOptions{Droplets: []int64{1}, Now: func() time.Time { return now }, IsGone: func(context.Context, int64) bool {
+		calls++
+		return isGone
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	refusedAfter := func(d time.Duration) (refused []string) {
+		for end := now.Add(d); now.Before(end); now = now.Add(formerInterval) {
+			_, refused = f.sortDroplets(t.Context(), new(inventory.State))
+		}
+		return refused
+	}
+
+	if got := refusedAfter(time.Hour); len(got) != 1 {
+		t.Errorf("got the droplets %v as not imported, want 1", got)
+	}
+	if calls > 25 {
+		t.Errorf("got %d calls in an hour, want at most 25", calls)
+	}
+	isGone = true
+	if got := refusedAfter(10 * time.Minute); len(got) > 0 {
+		t.Errorf("got the deleted droplets %v as not imported, want none", got)
 	}
 }
