@@ -20,6 +20,7 @@ func (b *Builder) PoolSteps(after *inventory.State, asked change.Request, res *p
 		return []change.Step{{Kind: change.Apply, Pool: name}}
 	}
 	steps := change.ForPool(asked, res, b.FullPool(after, p, false))
+	steps = withSkippedImports(steps, after, p)
 	steps = withFirstRelease(steps, p, asked, res)
 	steps = withCheckRun(steps, after, p, asked, res)
 	if b.recordBackendChange(after, res) {
