@@ -24,7 +24,7 @@ func TestPrivateServiceIsNotPublishedSilently(t *testing.T) {
 		`ports: ["100.64.0.1:90:90"]`:               true,
 		`ports: ["${BIND:-127.0.0.1}:90:90"]`:       true,
 		`ports: [{target: 90, host_ip: 127.0.0.1}]`: true,
-		`ports: ["127.0.0.1:90:90", "91:91"]`:       true,
+		`ports: ["127.0.0.1:80:90", "91:91"]`:       true,
 		`ports: [90], profiles: [debug]`:            true,
 		`expose: [90]`:                              true,
 		`restart: always`:                           true,

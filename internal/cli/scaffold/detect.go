@@ -2,7 +2,6 @@
 package scaffold
 
 import (
-	"cmp"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -27,11 +26,13 @@ type App struct {
 
 	// PortSource says where Port is from. It is empty if the user gave it.
 	PortSource string
-	Framework  Framework
-	Hosts      []string // empty for plain HTTP on any host
-	HealthPath string
-	Env        map[string]string
-	Main       Pool
+	// PortChoices are the declared ports, if no file says which one serves the site. Port is then zero.
+	PortChoices []uint16
+	Framework   Framework
+	Hosts       []string // empty for plain HTTP on any host
+	HealthPath  string
+	Env         map[string]string
+	Main        Pool
 	// ExampleWorkers are written as comments.
 	Workers, ExampleWorkers []Pool
 	// LocalData is the warning about data on the container's disk, or empty.
@@ -84,60 +85,10 @@ func (a *App) warnf(format string, args ...any) {
 	}
 }
 
-var (
-	portOption    = regexp.MustCompile(`(?: --port[ =]| -p ?|(?:0\.0\.0\.0|\[::\]|[ =]):)(\d{2,5})\b`)
-	portVariable  = regexp.MustCompile(`\$\{?PORT\b`)
-	exampleDomain = regexp.MustCompile(`(^|\.)example\.(com|net|org)$`)
-)
+var exampleDomain = regexp.MustCompile(`(^|\.)example\.(com|net|org)$`)
 
 // lastProgram returns the part of a command line that keeps running.
 func lastProgram(line string) string { return line[strings.LastIndexAny(line, "&;\n")+1:] }
-
-// portOfCommand returns the port in the options of a command's last program, or zero. Earlier ones may wait for a database.
-func portOfCommand(line string) uint16 {
-	m := portOption.FindStringSubmatch(lastProgram(line))
-	if m == nil {
-		return 0
-	}
-	return manifest.ParsePort(m[1])
-}
-
-// choosePort takes the first port that is known, and warns if the application may listen on another. A health check's port is no
-// source, because it may be a management port, which must not become public.
-func (a *App) choosePort(image *image) {
-	file := cmp.Or(a.Source.Files...)
-	command := a.Source.Main.Command.Line()
-	exposed := image.ports()
-	inCommand := portOfCommand(command)
-	inVariable := manifest.ParsePort(a.Env["PORT"])
-
-	offer := func(port uint16, source string) {
-		if a.Port == 0 && port != 0 {
-			a.Port = port
-			a.PortSource = source
-		}
-	}
-	offer(cmp.Or(a.Source.Port, inCommand, inVariable), "from "+file)
-	if a.Port == 0 && len(exposed) > 1 {
-		a.warnf("%s exposes the ports %v: using %d; change port in the file if another one serves HTTP", image.file, exposed, exposed[0])
-	}
-	offer(cmp.Or(exposed...), "from the "+image.file)
-	a.isPortDeclared = a.Port != 0
-	offer(a.Framework.Port, "the default of "+a.Framework.Name)
-	offer(a.Source.DefaultPort, "which the application gets in PORT")
-
-	compare := func(port uint16, source string) {
-		if port != 0 && port != a.Port {
-			a.warnf("the port is %d, but %s has %d: set port to the one on which the application listens", a.Port, source, port)
-		}
-	}
-	compare(a.Source.Port, file)
-	compare(inCommand, "the command")
-	overridesImage := cmp.Or(inCommand, inVariable) != 0 || portVariable.MatchString(command)
-	if !overridesImage && !slices.Contains(image.exposed, a.Port) {
-		compare(cmp.Or(image.exposed...), "the "+image.file)
-	}
-}
 
 // chooseHosts sets the host names as the application sees them in requests.
 func (a *App) chooseHosts() {

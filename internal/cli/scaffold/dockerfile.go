@@ -188,15 +188,3 @@ func (s *stage) expand(text string) string {
 		return cmp.Or(value, fallback)
 	})
 }
-
-// ports returns the ports on which the application may serve HTTP, the likeliest first.
-func (s *stage) ports() []uint16 {
-	variable := manifest.ParsePort(s.env["PORT"])
-	switch {
-	case variable != 0 && (len(s.exposed) == 0 || slices.Contains(s.exposed, variable)):
-		return []uint16{variable}
-	case slices.Contains(s.exposed, 80):
-		return []uint16{80}
-	}
-	return s.exposed
-}

@@ -66,7 +66,10 @@ func TestPortOfDockerfile(t *testing.T) {
 func TestSeveralPorts(t *testing.T) {
 	var app scaffold.App
 	got := app.Detect(folderOf(map[string]string{"Containerfile": "FROM a\nEXPOSE 8080\nEXPOSE 9090\n"}))
-	want := []string{"Containerfile exposes the ports [8080 9090]: using 8080; change port in the file if another one serves HTTP"}
+	want := []string{
+		"Containerfile has the ports [8080 9090], and no file says which one serves the site: " +
+			"set port in the pool file, but not to a management port",
+	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}

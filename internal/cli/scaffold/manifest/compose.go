@@ -3,7 +3,6 @@ package manifest
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"path"
 	"regexp"
 	"slices"
@@ -39,11 +38,6 @@ func (r *reader) readCompose(text string) error {
 	r.variables = r.takeVariables(main.at("environment"))
 	r.readComposeHealth(main.at("healthcheck"))
 	r.readComposePorts(main)
-	r.IsPrivate = !isPublished(main, r.Port) || main.at("profiles") != nil
-	if r.IsPrivate {
-		r.warn(main, "is closed to the internet, because Compose does not publish it by default: "+
-			"to make it public, remove backend.access from the pool file")
-	}
 	r.keepProtected(main.at("labels"))
 	r.keepProtected(main.at("deploy", "labels"))
 	for _, service := range services {
@@ -186,68 +180,4 @@ func (r *reader) readComposeHealth(check *node) {
 			check.ignoreKeys("test")
 		}
 	}
-}
-
-// debuggerPorts are the usual ports of the debuggers of Go, Java, Python and Node.js.
-var debuggerPorts = []uint16{2345, 5005, 5678, 9229}
-
-// readComposePorts takes the container's port for HTTP.
-func (r *reader) readComposePorts(service *node) {
-	entries := slices.Concat(service.at("ports").list(), service.at("expose").list())
-	var ports []uint16
-	for _, entry := range entries {
-		if port := containerPort(entry); port != 0 && !slices.Contains(ports, port) {
-			ports = append(ports, port)
-		}
-	}
-	if len(ports) == 0 {
-		return
-	}
-
-	r.Port = r.chooseComposePort(service, ports)
-	entries[slices.IndexFunc(entries, func(entry *node) bool { return containerPort(entry) == r.Port })].ignore()
-}
-
-// chooseComposePort returns the one of a service's ports that is in PORT, or 80, or the first that is not a debugger's.
-func (r *reader) chooseComposePort(service *node, ports []uint16) uint16 {
-	for _, port := range []uint16{ParsePort(r.variables["PORT"].value), 80} {
-		if slices.Contains(ports, port) {
-			return port
-		}
-	}
-
-	likely := slices.DeleteFunc(slices.Clone(ports), func(port uint16) bool { return slices.Contains(debuggerPorts, port) })
-	if len(likely) == 0 { // an application may have such a number too
-		likely = ports
-	}
-	if len(likely) > 1 {
-		r.warn(service, fmt.Sprintf("has the ports %v: using %d; change port in the file if another one serves HTTP", ports, likely[0]))
-	}
-	return likely[0]
-}
-
-// isPublished reports whether a service publishes a container's port on all of the host's addresses.
-func isPublished(service *node, port uint16) bool {
-	return slices.ContainsFunc(service.at("ports").list(), func(entry *node) bool {
-		return containerPort(entry) == port && isOnAllAddresses(entry)
-	})
-}
-
-func isOnAllAddresses(entry *node) bool {
-	return isAnyAddress(hostAddress(entry))
-}
-
-// hostAddress returns the address to which an entry of ports is bound, or "" if it names none.
-func hostAddress(entry *node) string {
-	parts := strings.Split(entry.peek(), ":")
-	address := strings.Join(parts[:max(0, len(parts)-2)], ":")
-	return strings.Trim(cmp.Or(entry.at("host_ip").peek(), address), "[]")
-}
-
-func containerPort(entry *node) uint16 {
-	if entry.at("protocol").peek() == "udp" {
-		return 0
-	}
-	text := cmp.Or(entry.at("target"), entry).peek()
-	return ParsePort(strings.TrimSuffix(text[strings.LastIndex(text, ":")+1:], "/tcp"))
 }

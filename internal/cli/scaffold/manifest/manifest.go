@@ -24,6 +24,8 @@ type Manifest struct {
 	// IsWorker means that the application gets no requests.
 	IsWorker bool
 	Port     uint16
+	// Mappings replace Port if a Compose service has several ports. The caller chooses one, and calls TakeMapping.
+	Mappings []PortMapping
 	// DefaultPort applies if no other file has a port.
 	DefaultPort uint16
 	Health      HealthCheck
@@ -49,6 +51,8 @@ type Manifest struct {
 
 	// hosts are the names by which the other tool's containers reach each other.
 	hosts []string
+	// service is the path of the main service in a Compose file.
+	service string
 }
 
 // Build says how the image is built. Paths are relative to the application's folder, and empty for Docker's defaults.
