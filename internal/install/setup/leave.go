@@ -9,11 +9,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/doproxy/doproxy/deploy"
+	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/internal/agent"
 	"github.com/doproxy/doproxy/internal/cli"
 	"github.com/doproxy/doproxy/internal/config"
@@ -53,6 +55,9 @@ func (l *leaving) run(ctx context.Context) (err error) {
 	}
 	others, err := l.look(ctx)
 	if err != nil {
+		return err
+	}
+	if err := l.checkReturn(); err != nil {
 		return err
 	}
 	if !l.yes {
@@ -100,6 +105,41 @@ func (l *leaving) look(ctx context.Context) (others bool, err error) {
 			Fix: []string{"remove them first: `doproxy apply` their pools with `min: 0`, then `doproxy scale POOL=0`; or use --force"}}
 	}
 	return others, nil
+}
+
+// checkReturn rejects a return to a configuration of the script that has none of the droplets that HAProxy serves. It reads only files,
+// because the agent may be down.
+func (l *leaving) checkReturn() error {
+	if !exists(dropIn) || !exists(agentConfig) {
+		return nil
+	}
+	inventoryFile := ""
+	if l.cfg != nil {
+		inventoryFile = l.cfg.InventoryFile
+	}
+	if isFromScript, err := keepsScript(haproxyConfig, inventoryFile); err != nil || !isFromScript {
+		return err
+	}
+
+	restored, err := os.ReadFile(haproxyConfig)
+	if err != nil {
+		return err
+	}
+	current, err := os.ReadFile(agentConfig)
+	if err != nil {
+		return err
+	}
+	served := haproxy.DropletIDs(current)
+	isServed := func(id int64) bool { return slices.Contains(served, id) }
+	if len(served) == 0 || slices.ContainsFunc(haproxy.DropletIDs(restored), isServed) {
+		return nil
+	}
+	return &cli.Failure{Op: "leave", Exit: cli.ExitRefused,
+		Err: fmt.Errorf("%s is from the DOProxy script, and has none of the droplets that HAProxy serves now", haproxyConfig),
+		Fix: []string{
+			"to keep the site serving, follow `doproxy help docs/migrating.md#return-to-the-script`",
+			"if this machine no longer needs to serve it, remove the server lines from that file, and run this command again",
+		}}
 }
 
 // readStatus returns what this node's agent says of the cluster.
