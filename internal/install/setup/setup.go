@@ -22,6 +22,7 @@ import (
 	"github.com/doproxy/doproxy/internal/cli"
 	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/model/etcdhealth"
+	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/inventory/raft"
 )
 
@@ -95,8 +96,8 @@ func (s *setup) failed(doing string, err error) error {
 	if f := (*cli.Failure)(nil); errors.As(err, &f) {
 		return err
 	}
-	return &cli.Failure{Op: op + ": " + doing, Err: err,
-		Fix: []string{"fix the problem, then run `doproxy setup` again to resume"}}
+	command := "doproxy " + strings.Join(lists.Map(os.Args[1:], shellWord), " ")
+	return &cli.Failure{Op: op + ": " + doing, Err: err, Fix: []string{"fix the problem, then run `" + command + "` again to resume"}}
 }
 
 func refuse(fix, format string, args ...any) error {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -46,11 +47,37 @@ func (s *setup) prepareTakeover(ctx context.Context, served string) (err error) 
 	switch {
 	case s.join:
 		s.console.Warnf("--join imports no droplets: HAProxy keeps the DOProxy script's configuration until the cluster serves all of them")
-	case s.options.file == "" && !exists(configFile):
-		return refuse("run `doproxy setup doproxy.yml` in the script's directory ("+migrationGuide+"), or remove its servers from that file",
-			"HAProxy serves droplets of the DOProxy script with %s, and a new cluster without a file would not import them", served)
+	case s.options.file == "":
+		isEmpty, err := createsEmptyCluster(ctx)
+		if err != nil {
+			return err
+		}
+		if isEmpty {
+			return refuse("run `doproxy setup doproxy.yml` in the script's directory ("+migrationGuide+"), or remove its servers from that file",
+				"HAProxy serves droplets of the DOProxy script with %s, and a new cluster without a file would not import them", served)
+		}
 	}
 	return checkRestart(ctx, served)
+}
+
+// createsEmptyCluster reports whether a setup without FILE creates a cluster that has no pools. The node's file may be all that an
+// interrupted setup has left.
+func createsEmptyCluster(ctx context.Context) (bool, error) {
+	data, err := os.ReadFile(configFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return true, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	f, err := config.Decode(configFile, data)
+	if err != nil {
+		return false, &cli.Failure{Op: op, Err: err, Exit: cli.ExitUsage}
+	}
+	if f.InventoryFile != "" || config.HasClusterKey(data) {
+		return false, nil
+	}
+	return createsCluster(ctx, f)
 }
 
 // checkRestart fails if HAProxy would not start with its file, which a process from before a system upgrade may still be serving.
