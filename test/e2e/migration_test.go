@@ -299,7 +299,8 @@ func TestMigration(t *testing.T) {
 	}
 }
 
-// TestMigrationAndReturn takes the page's way back to the script under load, after the droplets have changed.
+// TestMigrationAndReturn takes the page's way back to the script under load, after the droplets have changed and the agent has stopped.
+// It then moves to doproxy again.
 //
 //test:schedule alone (its machines would starve the clusters of other tests)
 //test:tier release
@@ -314,14 +315,68 @@ func TestMigrationAndReturn(t *testing.T) {
 	s.follow(m, "", scriptCommands)
 	droplets := printedIDs(m)
 
+	s.mustFail(m, "", "doproxy leave --force --yes", "return-to-the-script")
+	s.mustFail(m, "", "systemctl stop doproxy; doproxy leave --force --yes", "return-to-the-script")
 	s.follow(m, "", migrationReturn)
-	if got, want := m.Run("cat", scriptDirectory+"/inventory"), strconv.Itoa(droplets[0]); got != want {
-		t.Errorf("got the inventory %q, want %q", got, want)
-	}
+	s.checkInventory(m, droplets[0])
 	s.mustType(m, "", "ruby doproxy.rb reload")
 	if got := m.Run("curl", "-fsS", "http://"+m.Addresses[0].String()+"/stats"); !strings.Contains(got, "www-backend") {
 		t.Errorf("got %q, want the script's statistics page", got)
 	}
+	s.checkNoneFails(stop())
+
+	s.deleteClusterTag(droplets[0])
+	s.follow(m, "", migrationSteps)
+	if diff := cmp.Diff(droplets, printedIDs(m)); diff != "" {
+		t.Errorf("droplets of the second move (-want +got):\n%s", diff)
+	}
+}
+
+func (s *scriptSite) checkInventory(m *machinetest.Machine, droplet int) {
+	s.Helper()
+	if got, want := m.Run("cat", scriptDirectory+"/inventory"), strconv.Itoa(droplet); got != want {
+		s.Fatalf("got the inventory %q, want %q", got, want)
+	}
+}
+
+// deleteClusterTag deletes the tag doproxy:UID that a droplet has.
+func (s *scriptSite) deleteClusterTag(droplet int) {
+	s.Helper()
+	d, _, err := s.cloud.API.Droplets.Get(s.Context(), droplet)
+	if err != nil {
+		s.Fatal(err)
+	}
+	i := slices.IndexFunc(d.Tags, func(tag string) bool { return strings.HasPrefix(tag, "doproxy:") })
+	if i < 0 {
+		s.Fatalf("got the tags %q, want doproxy:UID among them", d.Tags)
+	}
+	if _, err := s.cloud.API.Tags.Delete(s.Context(), d.Tags[i]); err != nil {
+		s.Fatal(err)
+	}
+}
+
+// TestMigrationInterrupted has setup fail before it restarts HAProxy, and takes the way back while nothing is imported.
+//
+//test:schedule alone (its machines would starve the clusters of other tests)
+//test:tier release
+//test:part machines
+func TestMigrationInterrupted(t *testing.T) {
+	t.Parallel()
+	s := startScriptSite(t)
+	m := s.boot("lb-1")[0]
+	droplets := s.serveByScript(m, "auto-nginx-0")
+	s.mustType(m, "", "apt-get install -y ./doproxy_*_amd64.deb")
+	stop := s.watch(m)
+
+	s.mustFail(m, "", migrationReturn.printed(t, s.standIns), "doproxy.cfg")
+	s.checkInventory(m, droplets[0])
+
+	s.write(m, scriptDirectory+"/systemctl", "#!/bin/sh\n[ \"$*\" != 'restart haproxy' ] && exec /usr/bin/systemctl \"$@\"\n")
+	s.mustFail(m, "", `PATH="$PWD:$PATH" doproxy setup --yes doproxy.yml`, "`doproxy setup --yes doproxy.yml`")
+	s.mustFail(m, "", "doproxy setup --yes", "would not import them")
+
+	s.follow(m, "", migrationReturn)
+	s.checkInventory(m, droplets[0])
 	s.checkNoneFails(stop())
 }
 
