@@ -99,7 +99,8 @@ func initFacts(app *scaffold.App) (facts []string) {
 
 // initGaps names the usual settings that no file had.
 func initGaps(app *scaffold.App) (gaps []string) {
-	if !app.Source.IsWorker && app.Port == 0 {
+	lacksPort := app.Port == 0 && len(app.PortChoices) == 0 // a warning names the choices
+	if !app.Source.IsWorker && lacksPort {
 		gaps = append(gaps, "No port was found: set port in the file, unless the image exposes it")
 	}
 	if !app.Source.IsWorker && app.HealthPath == "" {
