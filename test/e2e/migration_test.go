@@ -425,6 +425,9 @@ func TestMigrationOfAnotherPort(t *testing.T) {
 	stop := s.watch(m)
 
 	s.mustFail(m, "", migrationSteps.printed(t, s.standIns), "it also listens on port 8080")
+	if got, want := m.Run("ss", "-Hltn", "sport = :80"), "0.0.0.0:80"; !strings.Contains(got, want) {
+		t.Errorf("got the listeners %q, want %s, which the takeover can keep", got, want)
+	}
 	s.mustType(m, "", `sed 's/s-1vcpu-1gb/s-1vcpu-2gb/' doproxy.yml >corrected.yml; doproxy apply --no-wait -f corrected.yml
 echo 'haproxy: {bind: ["*:80", "*:8080"]}' >>/etc/doproxy/doproxy.yml`)
 	if said, want := s.mustType(m, "", "doproxy setup --yes doproxy.yml"), "differs in pool web"; !strings.Contains(said, want) {

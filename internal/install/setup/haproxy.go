@@ -59,6 +59,9 @@ func (s *setup) startHAProxy(ctx context.Context) error {
 	if err != nil || !changed && hasAgentsMasterSocket() {
 		return err
 	}
+	if err := s.prepareListener(); err != nil {
+		return err
+	}
 	if err := run(ctx, "systemctl", "daemon-reload"); err != nil {
 		return err
 	}
