@@ -440,7 +440,11 @@ func TestRejectedEntries(t *testing.T) {
 	}
 	// Without a write that would set it going again.
 	c.eventually("it has all entries", func() error {
-		got := c.replica(i).machine.List("/w")
+		m := c.replica(i)
+		if m == nil {
+			return errors.New("it is being opened again")
+		}
+		got := m.machine.List("/w")
 		if len(got.KVs) != len(want.KVs) || got.Revision < want.Revision {
 			return fmt.Errorf("revision %d, want %d", got.Revision, want.Revision)
 		}
