@@ -13,6 +13,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud/dosim"
 	"github.com/doproxy/doproxy/cloud/dosim/machine"
+	"github.com/doproxy/doproxy/internal/cli"
 	"github.com/doproxy/doproxy/internal/testutil/rerun"
 	"github.com/doproxy/doproxy/internal/testutil/s3test"
 )
@@ -90,11 +91,14 @@ func TestLaunchedEtcdRecovery(t *testing.T) {
 	s.wantIn(s.shell(nodes[2].ID, "cat /etc/doproxy/token"), dosim.DefaultToken)
 
 	s.shell(nodes[1].ID, "systemctl stop doproxy-etcd && rm -r /var/lib/doproxy-etcd/data")
-	s.wantIn(s.must("launch"), "adding a member on "+nodes[1].Name)
+	s.shell(nodes[2].ID, "systemctl stop doproxy-etcd")
+	s.wantIn(s.must("launch"), "adding a member on "+nodes[1].Name) // without --yes, so it is no recovery
 	s.checkMembers(3)
 
 	s.powerOff(nodes[0])
-	s.destroy(nodes[1].ID)
+	s.wantIn(s.wantExit(cli.ExitRefused, "doproxy launch --yes --nodes 5"), "found "+nodes[0].Name+" powered off")
+	s.shell(nodes[1].ID, "systemctl stop doproxy-etcd && truncate -s 100 /var/lib/doproxy-etcd/data/member/snap/db && "+
+		"systemctl start doproxy-etcd")
 	s.wantIn(s.shell(nodes[2].ID, "! doproxy cluster recover"), "doproxy launch --name doproxy")
 	s.wantIn(s.confirmed(s.guide(etcdQuorum)), "the store continues from "+nodes[2].Name)
 	s.checkMembers(3)

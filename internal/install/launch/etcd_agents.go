@@ -35,6 +35,23 @@ func (c *etcdCluster) settings() config.Etcd {
 	return e
 }
 
+// resumeOnEtcd sets up the first agent of a cluster whose data has outlived all its agents, on a machine that had only joined etcd.
+func (l *launcher) resumeOnEtcd(ctx context.Context, all *remotes) (*provision.Remote, error) {
+	first := all.ready[0]
+	l.shared = l.shared.WithoutCluster() // the store has the pools and settings
+	if err := l.found(ctx, first); err != nil {
+		l.steps.Failed(first.Name, explain(err))
+		return nil, fmt.Errorf("%s: %w", first.Name, err)
+	}
+
+	s := statusOf(ctx, first)
+	if s.GetUid() != l.folder.read().UID {
+		return nil, fmt.Errorf("%s is set up but does not report its cluster", first.Name)
+	}
+	all.statuses[first.Name] = s
+	return first, nil
+}
+
 // forgetLostNodes deletes the records of the load balancers whose etcd members are gone. A successor would inherit a drain with the name.
 func (l *launcher) forgetLostNodes(ctx context.Context, member *provision.Remote) error {
 	if !l.hasEtcd {

@@ -1,15 +1,18 @@
 package launch
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 
 	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/internal/model/etcdrepair"
 	"github.com/doproxy/doproxy/internal/remote/etcdhost"
 	"github.com/doproxy/doproxy/internal/remote/provision"
 )
@@ -19,7 +22,8 @@ const etcdPlace = "etcd"
 // etcdCluster is the etcd on a cluster's load balancers. Each step reads its state from the machines, so an interrupted run can resume.
 type etcdCluster struct {
 	*invocation
-	hosts []etcdhost.Host // all load balancers
+	hosts    []etcdhost.Host // all load balancers
+	hasAgent bool            // any of them was set up before this run
 }
 
 // prepareEtcd gives every load balancer a working etcd member, if the cluster has that store.
@@ -64,28 +68,36 @@ func memberAddress(droplets []cloud.Droplet, id int64) (netip.Addr, error) {
 	return netip.Addr{}, errors.New("DigitalOcean lists no private address for its etcd member")
 }
 
-// reconcile installs etcd and makes its members match the hosts. With mayBootstrap, it starts from nothing unless an agent was set up.
-func (c *etcdCluster) reconcile(ctx context.Context, mayBootstrap bool) error {
+// reconcile installs etcd and makes its members match the hosts. A store that is new may also be formed or recovered without a plan.
+func (c *etcdCluster) reconcile(ctx context.Context, isNewStore bool) error {
 	if err := c.install(ctx); err != nil {
 		return err
 	}
 
-	hasAgent := slices.ContainsFunc(c.hosts, func(h etcdhost.Host) bool { return !isUnconfigured(ctx, h.Remote) })
-	change := c.repair
-	if mayBootstrap && !hasAgent {
-		change = c.bootstrap
+	c.hasAgent = slices.ContainsFunc(c.hosts, func(h etcdhost.Host) bool { return !isUnconfigured(ctx, h.Remote) })
+	var err error
+	if isNewStore && !c.hasAgent {
+		err = c.bootstrap(ctx)
+	} else {
+		err = c.repair(ctx, isNewStore)
 	}
-	if err := change(ctx); err != nil {
+	if err != nil {
 		return err
 	}
-	return c.onEachHost(func(_ int, h etcdhost.Host) error { return c.awaitQuorum(ctx, h) })
+
+	return onEachHost(c.hosts, func(_ int, h etcdhost.Host) error {
+		if err := c.awaitQuorum(ctx, h); err != nil {
+			return err
+		}
+		return h.EndBootstrap(ctx)
+	})
 }
 
 // onEachHost calls do concurrently.
-func (c *etcdCluster) onEachHost(do func(int, etcdhost.Host) error) error {
-	errs := make([]error, len(c.hosts))
+func onEachHost(hosts []etcdhost.Host, do func(int, etcdhost.Host) error) error {
+	errs := make([]error, len(hosts))
 	var all sync.WaitGroup
-	for i, h := range c.hosts {
+	for i, h := range hosts {
 		all.Go(func() { errs[i] = do(i, h) })
 	}
 	all.Wait()
@@ -95,7 +107,7 @@ func (c *etcdCluster) onEachHost(do func(int, etcdhost.Host) error) error {
 func (c *etcdCluster) install(ctx context.Context) error {
 	c.steps.Set(etcdPlace, "installing")
 	versions := make([]string, len(c.hosts))
-	if err := c.onEachHost(func(i int, h etcdhost.Host) (err error) {
+	if err := onEachHost(c.hosts, func(i int, h etcdhost.Host) (err error) {
 		if err := checkProgramKnowsEtcd(ctx, h.Remote); err != nil {
 			return err
 		}
@@ -141,84 +153,57 @@ func (c *etcdCluster) bootstrap(ctx context.Context) error {
 		b.Members = append(b.Members, h.Member())
 	}
 
-	if err := c.onEachHost(func(_ int, h etcdhost.Host) error { return h.Configure(ctx, b) }); err != nil {
+	if err := onEachHost(c.hosts, func(_ int, h etcdhost.Host) error { return h.Configure(ctx, b) }); err != nil {
 		return err
 	}
-	return c.onEachHost(func(_ int, h etcdhost.Host) error { return h.Start(ctx) })
+	return onEachHost(c.hosts, func(_ int, h etcdhost.Host) error { return h.Start(ctx) })
 }
 
-// repair removes the lost members first, because etcd accepts no new member while one is down.
-func (c *etcdCluster) repair(ctx context.Context) error {
-	withData, err := c.startMembers(ctx)
-	if err != nil {
-		return err
-	}
-	via, err := c.findQuorum(ctx, withData)
-	if err != nil {
-		return err
-	}
-	members, err := via.ListMembers(ctx)
-	if err != nil {
-		return err
-	}
+// maxRepairStages allows for a start, a recovery and the final stage.
+const maxRepairStages = 3
 
-	lost, joining := compareEtcdMembers(c.cluster, members, c.hosts, withData)
-	for _, m := range lost {
-		c.steps.Set(etcdPlace, fmt.Sprintf("removing the lost member %x", m.ID))
+// repair carries out the stages of a repair, now that all machines run.
+func (c *etcdCluster) repair(ctx context.Context, mayRecover bool) error {
+	s := &etcdSurvey{hosts: c.hosts}
+	for range maxRepairStages {
+		c.steps.Set(etcdPlace, "checking the members")
+		p, _, err := c.planEtcd(ctx, s)
+		if err != nil {
+			return err
+		}
+
+		switch {
+		case p.Action == etcdrepair.Reconcile:
+			return c.replaceMembers(ctx, s, p)
+		case p.Action == etcdrepair.Start:
+			err = c.startMembers(ctx, s.named(p.Machines...))
+		case p.Action == etcdrepair.Recover && mayRecover:
+			_, err = c.recoverMembers(ctx, s, p.Machines, func() error { return nil })
+		default:
+			err = etcdObstacle(p)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return refused("an etcd member does not stay started", "see `systemctl status doproxy-etcd` on the load balancers")
+}
+
+// replaceMembers carries out etcdrepair.Reconcile.
+func (c *etcdCluster) replaceMembers(ctx context.Context, s *etcdSurvey, p etcdrepair.Plan) error {
+	via := s.named(p.Via)[0]
+	for _, m := range p.Remove {
+		c.steps.Set(etcdPlace, "removing the lost member "+cmp.Or(m.Name, strconv.FormatUint(m.ID, 16)))
 		if err := c.insist(ctx, func() error { return via.RemoveMember(ctx, m.ID) }); err != nil {
 			return err
 		}
 	}
-	for _, h := range joining {
+	for _, h := range s.named(p.Machines...) {
 		if err := c.addMember(ctx, via, h); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// startMembers starts the members that have data, and returns their hosts.
-func (c *etcdCluster) startMembers(ctx context.Context) (withData []etcdhost.Host, err error) {
-	for _, h := range c.hosts {
-		hasData, err := h.HasData(ctx)
-		if err != nil {
-			return nil, err
-		}
-		if !hasData {
-			continue
-		}
-		if err := h.Start(ctx); err != nil {
-			return nil, err
-		}
-		withData = append(withData, h)
-	}
-	return withData, nil
-}
-
-// findQuorum returns a host whose member list is current.
-func (c *etcdCluster) findQuorum(ctx context.Context, hosts []etcdhost.Host) (found etcdhost.Host, err error) {
-	err = c.insist(ctx, func() error {
-		for _, found = range hosts {
-			if found.CheckQuorum(ctx) == nil {
-				return nil
-			}
-		}
-		return refused("etcd has no quorum; no member was changed", "see `doproxy help docs/etcd.md#restore-the-quorum`")
-	})
-	return found, err
-}
-
-// compareEtcdMembers returns the members to remove and the hosts to add. A host without data cannot continue as a listed member, even if it
-// has inherited that one's address. A member that an operator has added under another name stays.
-func compareEtcdMembers(cluster string, members []etcdhost.Member, hosts, withData []etcdhost.Host) ([]etcdhost.Member, []etcdhost.Host) {
-	lost := slices.DeleteFunc(slices.Clone(members), func(m etcdhost.Member) bool {
-		isForeign := m.Name != "" && !provision.IsMachine(cluster, m.Name)
-		return isForeign || slices.ContainsFunc(withData, func(h etcdhost.Host) bool { return h.Matches(m) })
-	})
-	joining := slices.DeleteFunc(slices.Clone(hosts), func(h etcdhost.Host) bool {
-		return slices.Contains(withData, h) && slices.ContainsFunc(members, h.Matches)
-	})
-	return lost, joining
 }
 
 // addMember starts the member before it adds it. In the other order, an interruption could leave one of two voters, and so no quorum.

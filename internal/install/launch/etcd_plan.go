@@ -7,6 +7,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/model/etcdrepair"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -66,13 +67,46 @@ func (w *spec) checkEtcd() error {
 	return nil
 }
 
+// warnOfMaxAge says that a file's load_balancers.max_age has no effect.
+func (pl *planner) warnOfMaxAge() {
+	settings := pl.shared.Settings.LoadBalancers
+	if !pl.hasEtcd || settings == nil {
+		return
+	}
+	if settings.MaxAge != nil && *settings.MaxAge > 0 {
+		pl.console.Warnf("load_balancers.max_age has no effect on etcd, where only launch replaces load balancers: remove the key, "+
+			"and see `doproxy help docs/etcd.md#replace-a-load-balancer`")
+	}
+}
+
+// repairSteps describe the repair of an existing etcd, apart from a recovery.
+func repairSteps(p *plan) (steps []string) {
+	if p.etcd.Action == etcdrepair.Start {
+		steps = append(steps, "start the member on "+strings.Join(p.etcd.Machines, ", ")+", and replace it if it fails")
+	}
+	if n := len(p.etcd.Remove); n > 0 {
+		steps = append(steps, "remove "+counted(n, "lost member"))
+	}
+	if p.etcd.Action == etcdrepair.Reconcile && len(p.etcd.Machines) > 0 {
+		steps = append(steps, "give "+strings.Join(p.etcd.Machines, ", ")+" a new member")
+	}
+	if len(p.create) > 0 {
+		steps = append(steps, "add a member on each new load balancer, and restart the other agents in turn")
+	}
+	return steps
+}
+
 // etcdRows describe etcd in the plan.
 func (w *spec) etcdRows(p *plan) [][]string {
-	if !w.hasEtcd || len(p.create) == 0 {
+	if !w.hasEtcd {
 		return nil
 	}
-	if !w.isNew && !p.rebuilds {
-		return [][]string{{"etcd", "remove lost members, add one on each new load balancer, and restart the other agents in turn"}}
+	isRepair := !w.isNew && !p.rebuilds
+	if steps := repairSteps(p); isRepair && len(steps) > 0 {
+		return [][]string{{"etcd", strings.Join(steps, "; ")}}
+	}
+	if len(p.create) == 0 {
+		return nil
 	}
 	return [][]string{
 		{"etcd", "a member on each load balancer, on its private address, with mutual TLS"},

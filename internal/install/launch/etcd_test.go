@@ -6,8 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/doproxy/doproxy/cloud/dosim"
 	"github.com/doproxy/doproxy/internal/cli"
 	"github.com/doproxy/doproxy/internal/remote/etcdhost"
@@ -65,34 +63,21 @@ func etcdHost(n byte) etcdhost.Host {
 	return etcdhost.Host{Remote: &provision.Remote{Name: provision.MachineName("shop", int(n))}, Private: netip.AddrFrom4([4]byte{10, 0, 0, n})}
 }
 
-func TestCompareEtcdMembers(t *testing.T) {
-	hosts := []etcdhost.Host{etcdHost(1), etcdHost(2)}
-	elsewhere := []string{etcdHost(9).PeerURL()}
-	type outcome struct{ Removed, Added int }
-
-	for name, c := range map[string]struct {
-		second   etcdhost.Member
-		withData int
-		want     outcome
-	}{
-		"complete":                        {hosts[1].Member(), 2, outcome{}},
-		"successor with the same name":    {etcdhost.Member{Name: hosts[1].Name, PeerURLs: elsewhere}, 1, outcome{1, 1}},
-		"successor with the same address": {hosts[1].Member(), 1, outcome{1, 1}},
-		"abandoned before its start":      {etcdhost.Member{PeerURLs: elsewhere}, 1, outcome{1, 1}},
-		"still starting":                  {etcdhost.Member{PeerURLs: hosts[1].Member().PeerURLs}, 2, outcome{}},
-		"foreign member, unlisted host":   {etcdhost.Member{Name: "witness", PeerURLs: elsewhere}, 2, outcome{0, 1}},
-	} {
-		lost, joining := compareEtcdMembers("shop", []etcdhost.Member{hosts[0].Member(), c.second}, hosts, hosts[:c.withData])
-		if diff := cmp.Diff(c.want, outcome{len(lost), len(joining)}); diff != "" {
-			t.Errorf("%s (-want +got):\n%s", name, diff)
-		}
-	}
-}
-
 func TestEtcdVersions(t *testing.T) {
 	for versions, want := range map[[2]string]bool{{"3.5", "3.5"}: true, {"3.5", "3.6"}: false, {"3.4", "3.4"}: false} {
 		if err := checkEtcdVersions([]etcdhost.Host{etcdHost(1), etcdHost(2)}, versions[:]); (err == nil) != want {
 			t.Errorf("%v: got %v, want acceptance: %t", versions, err, want)
 		}
 	}
+}
+
+func TestEtcdWarnsOfMaxAge(t *testing.T) {
+	w := newWorld(t, dosim.Options{})
+	const warning = "load_balancers.max_age has no effect"
+	file := w.file("load_balancers: {max_age: 720h}")
+
+	_, got := w.must("--region", "nyc3", "--dry-run", file)
+	checkCount(t, got, warning, 0)
+	_, got = w.must("--region", "nyc3", "--dry-run", "--store", "etcd", file)
+	checkCount(t, got, warning, 1)
 }

@@ -41,6 +41,15 @@ func (in *invocation) progressOf(place string) func(string) {
 	return func(state string) { in.steps.Set(place, state) }
 }
 
+// announce says what a run waits for, also while it is still planning.
+func (in *invocation) announce(place, state string) {
+	if in.steps == nil {
+		in.console.Noticef("%s", state)
+		return
+	}
+	in.steps.Set(place, state)
+}
+
 // machineNames returns the names of all machines on record, in order.
 func (in *invocation) machineNames() []string {
 	var names []string
@@ -57,10 +66,8 @@ func (in *invocation) machineNames() []string {
 func (in *invocation) waitThrottled(ctx context.Context, until time.Time) error {
 	const place = "DigitalOcean"
 	state := "API rate limit reached: waiting until " + until.Format(time.TimeOnly)
-	if in.steps == nil {
-		in.console.Noticef("%s", state)
-	} else {
-		in.steps.Set(place, state)
+	in.announce(place, state)
+	if in.steps != nil {
 		defer in.steps.Done(place, "waited for the API's rate limit")
 	}
 	return sleep(ctx, time.Until(until))

@@ -298,6 +298,9 @@ func (l *launcher) form(ctx context.Context, all *remotes) (*provision.Remote, e
 		}
 	}
 	if known.UID != "" && !known.IsRebuilding {
+		if l.hasEtcd && !l.etcd.hasAgent {
+			return l.resumeOnEtcd(ctx, all)
+		}
 		return nil, refused("no reachable load balancer belongs to the cluster "+known.UID,
 			silentFix, allLostFix)
 	}

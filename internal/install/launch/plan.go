@@ -9,7 +9,9 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/model/etcdrepair"
 	"github.com/doproxy/doproxy/internal/remote/cloudaccess"
+	"github.com/doproxy/doproxy/internal/remote/etcdhost"
 	"github.com/doproxy/doproxy/internal/remote/provision"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -90,6 +92,8 @@ type plan struct {
 	// recoverFrom are the surviving members of a store that has lost its quorum for good. isStoreUnchecked says that no load balancer was
 	// reachable, which the change of the firewall may fix.
 	recoverFrom []string
+	// etcd is the first stage of the repair of a launched etcd.
+	etcd etcdrepair.Plan
 	// lost are the droplets that a recovery deletes first: powered off, or never set up.
 	lost []cloud.Droplet
 	// rebuilds says that all load balancers are lost, so the first new one begins a store and adopts the pools' droplets.
@@ -118,7 +122,7 @@ func makePlan(w *spec, r *record, s *observed) (*plan, error) {
 	}
 	if w.stored == nil && nodes < len(p.keep) {
 		return nil, refused(fmt.Sprintf("%s has %d load balancers, and launch cannot reduce that number", w.name, len(p.keep)),
-			"to remove one, run `doproxy leave` on it and delete its droplet; then launch with --nodes "+strconv.Itoa(nodes))
+			w.shrinkFix(p.keep[len(p.keep)-1].Name, nodes)...)
 	}
 	for n := 1; w.stored == nil && len(p.keep)+len(p.create) < nodes; n++ {
 		name := provision.MachineName(w.name, n)
@@ -149,6 +153,19 @@ func makePlan(w *spec, r *record, s *observed) (*plan, error) {
 	}
 	p.monthly = p.priceMonth(w, s, nodes)
 	return p, nil
+}
+
+// shrinkFix says how to remove a load balancer, such as the named one, without losing the quorum.
+func (w *spec) shrinkFix(name string, nodes int) []string {
+	again := "then launch with --nodes " + strconv.Itoa(nodes)
+	if !w.hasEtcd {
+		return []string{"to remove one, run `doproxy leave` on it and delete its droplet; " + again}
+	}
+	return []string{
+		"remove them one at a time, in this order, or etcd loses its quorum: first `doproxy node drain " + name + "`",
+		"as root on another load balancer, remove its etcd member: `" + etcdhost.RemoveCommand(name) + "`",
+		"if that succeeds, delete its droplet; " + again + ": see `doproxy help docs/etcd.md#remove-a-load-balancer`",
+	}
 }
 
 // pricePools returns the range of the hourly cost of the pools' first droplets, or zeros if a price is unknown.

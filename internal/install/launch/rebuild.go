@@ -29,7 +29,9 @@ func (pl *planner) planRecovery(ctx context.Context, q *request, first *plan, s 
 		return nil, err
 	}
 	p.rebuilds, p.recoverFrom, p.lost = first.rebuilds, first.recoverFrom, first.lost
+	p.etcd = first.etcd
 	p.before = first.before // powered-off droplets are billed too
+	p.monthly.before = first.monthly.before
 	return p, pl.checkPlan(ctx, q, p, s)
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/model/etcdrepair"
 	"github.com/doproxy/doproxy/internal/remote/provision"
 )
 
@@ -72,7 +73,7 @@ func (rec *recovery) surveyStore(ctx context.Context, machines []cloud.Droplet) 
 		switch s := statusOf(ctx, r); {
 		case s != nil && s.Uid == uid:
 			found.members = append(found.members, d.Name)
-			found.hasLeader = !m.MustRejoin && rec.hasQuorum(ctx, r)
+			found.hasLeader = !m.MustRejoin && hasLeader(ctx, r)
 			for _, node := range s.Nodes {
 				name, id := strings.TrimPrefix(node.Name, "nodes/"), node.GetDropletId()
 				found.nodes = append(found.nodes, name)
@@ -124,6 +125,9 @@ func (rec *recovery) checkStore(ctx context.Context, p *plan, mayDefer bool) err
 	if p.rebuilds = known.IsRebuilding; p.rebuilds { // an earlier run was interrupted
 		return nil
 	}
+	if rec.hasEtcd {
+		return rec.checkEtcd(ctx, p, mayDefer)
+	}
 	missing := missingMembers(&known, p.keep)
 	s := rec.surveyStore(ctx, p.keep)
 	hasLosses := len(missing)+len(s.unlisted) > 0 || slices.ContainsFunc(p.keep, isOff)
@@ -133,7 +137,7 @@ func (rec *recovery) checkStore(ctx context.Context, p *plan, mayDefer bool) err
 	for deadline := time.Now().Add(rec.settle / 4); !s.hasLeader && s.mayElect() && time.Now().Before(deadline) && rec.pause(ctx) == nil; {
 		s = rec.surveyStore(ctx, p.keep)
 	}
-	if !s.hasLeader || rec.hasEtcd { // launch removes the etcd member of every missing machine
+	if !s.hasLeader {
 		if err := rec.account.checkDeleted(ctx, slices.Concat(missing, s.unlisted)); err != nil {
 			return err
 		}
@@ -159,7 +163,6 @@ func (rec *recovery) checkStore(ctx context.Context, p *plan, mayDefer bool) err
 	case len(s.members) == 0:
 		p.rebuilds, p.lost = true, slices.Concat(s.off, s.unfinished)
 		return nil
-	case rec.hasEtcd && len(p.keep)-len(s.off) == 1: // etcd may also have lost a member whose agent was never set up
 	case s.mayElect():
 		return refused("the store has no leader, although most load balancers respond; nothing was created", noLeaderFix)
 	}
@@ -176,11 +179,16 @@ func (rec *recovery) checkStore(ctx context.Context, p *plan, mayDefer bool) err
 // restoreStore carries out the recovery that the plan has, if any.
 func (rec *recovery) restoreStore(ctx context.Context, p *plan) error {
 	if p.isStoreUnchecked {
-		if err := rec.checkStore(ctx, p, false); err != nil {
+		if err := rec.recheckStore(ctx, p, "the load balancers are reachable now"); err != nil {
 			return err
 		}
-		if len(p.recoverFrom) > 0 || p.rebuilds {
-			return refused("the load balancers are reachable now, and the store needs a recovery, which the plan did not show")
+	}
+	if p.etcd.Action == etcdrepair.Start {
+		if err := rec.startEtcd(ctx, p); err != nil {
+			return err
+		}
+		if err := rec.recheckStore(ctx, p, "starting etcd's members has not restored its quorum"); err != nil {
+			return err
 		}
 	}
 	if p.rebuilds && !rec.folder.read().IsRebuilding {
@@ -198,12 +206,23 @@ func (rec *recovery) restoreStore(ctx context.Context, p *plan) error {
 	if rec.hasEtcd {
 		recoverFrom = rec.recoverEtcd
 	}
-	name, err := recoverFrom(ctx, p.recoverFrom, p.lost)
+	name, err := recoverFrom(ctx, p)
 	if err != nil {
 		rec.steps.Failed(place, explain(err))
 		return fmt.Errorf("recovering the store: %w", err)
 	}
 	rec.steps.Done(place, "the store continues from "+name)
+	return nil
+}
+
+// recheckStore checks the store after a change, and before anything is bought. A recovery needs a plan that shows it.
+func (rec *recovery) recheckStore(ctx context.Context, p *plan, outcome string) error {
+	if err := rec.checkStore(ctx, p, false); err != nil {
+		return err
+	}
+	if len(p.recoverFrom) > 0 || p.rebuilds {
+		return refused(outcome + ", and the store needs a recovery, which the plan did not show")
+	}
 	return nil
 }
 
@@ -213,7 +232,8 @@ func whileStopped(command string) string {
 }
 
 // recoverStore makes the survivor with the latest log the only member of the store, and returns its name. The others join again later.
-func (rec *recovery) recoverStore(ctx context.Context, survivors []string, lost []cloud.Droplet) (string, error) {
+func (rec *recovery) recoverStore(ctx context.Context, p *plan) (string, error) {
+	survivors, lost := p.recoverFrom, p.lost
 	var (
 		best *provision.Remote
 		log  cli.Recovery

@@ -15,7 +15,7 @@ func (pl *planner) showPlan(p *plan) {
 	t, rows := &pl.template, [][]string{}
 	if len(p.recoverFrom) > 0 {
 		rows = append(rows, []string{"recovery", "recover the store from " + strings.Join(p.recoverFrom, " or ") +
-			": most load balancers are lost, and so are changes that only they had"})
+			": most of its members are lost, and so are changes that only they had"})
 	}
 	if p.rebuilds {
 		rows = append(rows, []string{"recovery", "initialize a new store and adopt the pools' droplets: all load balancers are lost"})
@@ -66,6 +66,7 @@ func (pl *planner) showPlan(p *plan) {
 		pl.console.Warnf("--admin-from must include this machine's public address, or you lose SSH and API access until you run launch " +
 			"with a network that does")
 	}
+	pl.warnOfMaxAge()
 	if len(p.otherAdmins) > 0 {
 		pl.console.Warnf("firewall rules that launch did not create still admit %s to SSH or the API", strings.Join(p.otherAdmins, ", "))
 	}

@@ -50,6 +50,7 @@ if [ -d $data/member/wal ]; then rm -rf $data.former; mv $data $data.former; fi
 rm -rf $data
 getent group doproxy >/dev/null || groupadd --system doproxy
 tar -x -m -C /
+` + liftFence + `
 systemctl enable --quiet doproxy-etcd`
 
 // Configure stops the member, and gives it new certificates and an empty data directory.

@@ -4,11 +4,9 @@ package etcdhost
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/netip"
 	"regexp"
-	"strings"
 
 	"github.com/doproxy/doproxy/deploy"
 	"github.com/doproxy/doproxy/internal/remote/provision"
@@ -76,15 +74,12 @@ func (h Host) Install(ctx context.Context) (string, error) {
 	return found[1], nil
 }
 
-// HasData reports whether the member has ever been part of a cluster.
-func (h Host) HasData(ctx context.Context) (bool, error) {
-	out, err := h.run(ctx, "looking for etcd's data", "if [ -d "+dataDir+"/member/wal ]; then echo yes; fi", nil)
-	return strings.TrimSpace(out) == "yes", err
-}
+// quorumCheck makes a linearizable read. A member without a quorum still reports its status.
+const quorumCheck = etcdctl + " --command-timeout 3s get health"
 
-// CheckQuorum makes a linearizable read. A member without a quorum still lists the members and reports its status.
+// CheckQuorum fails unless the member runs and has a quorum.
 func (h Host) CheckQuorum(ctx context.Context) error {
-	_, err := h.run(ctx, "its etcd member is down or has no quorum", etcdctl+" --command-timeout 3s get health", nil)
+	_, err := h.run(ctx, "its etcd member is down or has no quorum", quorumCheck, nil)
 	return err
 }
 
@@ -100,36 +95,9 @@ func (h Host) Stop(ctx context.Context) error {
 	return err
 }
 
-// whileStopped begins a script that needs the database, which a running member locks.
-const whileStopped = uninterrupted + "trap 'systemctl start doproxy-etcd' EXIT; systemctl stop doproxy-etcd\n"
-
-// ReadRevision restarts a member that has no quorum, and returns the revision of its database, or 0 if it has none.
-func (h Host) ReadRevision(ctx context.Context) (int64, error) {
-	const script = whileStopped + "if [ -e " + database + " ]; then etcdutl snapshot status -w json " + database + "; else echo {}; fi"
-	out, err := h.run(ctx, "reading etcd's database", script, nil)
-	if err != nil {
-		return 0, err
-	}
-
-	var status struct{ Revision int64 }
-	err = json.Unmarshal([]byte(out), &status)
-	return status.Revision, err
-}
-
-// recoverScript restores the member's own database as a snapshot. The new cluster ID locks out the old members. The higher revision makes
-// the agents read everything again, because they may have seen changes that this member lacks.
-const recoverScript = whileStopped + `. ` + envFile + `
-data=` + dataDir + `
-rm -rf $data.new $data.former
-etcdutl snapshot restore ` + database + ` --skip-hash-check --bump-revision 1000000000 --mark-compacted --data-dir $data.new \
-	--name $ETCD_NAME --initial-advertise-peer-urls $ETCD_INITIAL_ADVERTISE_PEER_URLS \
-	--initial-cluster $ETCD_NAME=$ETCD_INITIAL_ADVERTISE_PEER_URLS --initial-cluster-token $(cat /proc/sys/kernel/random/uuid)
-chown -R etcd: $data.new
-mv $data $data.former
-mv $data.new $data`
-
-// Recover makes this member the only one of a new etcd cluster, with the data that it has.
-func (h Host) Recover(ctx context.Context) error {
-	_, err := h.run(ctx, "restoring etcd's database", recoverScript, nil)
+// EndBootstrap keeps a founding member from founding the cluster again if it loses its data. Most such members would form an empty store.
+func (h Host) EndBootstrap(ctx context.Context) error {
+	const setting = "ETCD_INITIAL_CLUSTER_STATE="
+	_, err := h.run(ctx, "configuring etcd", "sed -i 's/^"+setting+"new$/"+setting+"existing/' "+envFile+" && sync "+envFile, nil)
 	return err
 }

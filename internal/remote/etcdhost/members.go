@@ -5,21 +5,15 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+
+	"github.com/doproxy/doproxy/internal/model/etcdrepair"
 )
 
 // Member is an entry of etcd's member list.
-type Member struct {
-	ID uint64
-	// Name is empty until an added member has started.
-	Name     string
-	PeerURLs []string
-}
+type Member = etcdrepair.Member
 
 // Member returns the entry that the host has once it has joined, without the ID.
 func (h Host) Member() Member { return Member{Name: h.Name, PeerURLs: []string{h.PeerURL()}} }
-
-// Matches reports whether a member has the host's address. Names prove nothing, because a successor gets the lost machine's.
-func (h Host) Matches(m Member) bool { return slices.Contains(m.PeerURLs, h.PeerURL()) }
 
 // ListMembers returns the members as this host knows them.
 func (h Host) ListMembers(ctx context.Context) ([]Member, error) {
@@ -36,7 +30,7 @@ func (h Host) ListMembers(ctx context.Context) ([]Member, error) {
 // AddMember adds a voter unless it is listed. It is no learner at first, because etcd before 3.5.20 does not save a promotion.
 func (h Host) AddMember(ctx context.Context, added Host) error {
 	members, err := h.ListMembers(ctx)
-	if err != nil || slices.ContainsFunc(members, added.Matches) {
+	if err != nil || slices.ContainsFunc(members, func(m Member) bool { return slices.Contains(m.PeerURLs, added.PeerURL()) }) {
 		return err
 	}
 	_, err = h.run(ctx, "adding the etcd member "+added.Name, etcdctl+" member add "+added.Name+" --peer-urls "+added.PeerURL(), nil)
@@ -51,4 +45,9 @@ func (h Host) RemoveMember(ctx context.Context, id uint64) error {
 	}
 	_, err = h.run(ctx, fmt.Sprintf("removing the etcd member %x", id), fmt.Sprintf("%s member remove %x", etcdctl, id), nil)
 	return err
+}
+
+// RemoveCommand returns the shell command with which an operator removes the member with a name.
+func RemoveCommand(name string) string {
+	return "etcdctl member remove $(etcdctl member list | grep ', " + name + ",' | cut -d, -f1)"
 }

@@ -1,0 +1,75 @@
+package e2e
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/doproxy/doproxy/cloud/dosim"
+	"github.com/doproxy/doproxy/internal/cli"
+)
+
+var (
+	etcdShrinkDrain  = runBlock(etcdPage, "Remove a load balancer", 0)
+	etcdShrinkRemove = runBlock(etcdPage, "Remove a load balancer", 1)
+	etcdShrinkLaunch = runBlock(etcdPage, "Remove a load balancer", 2)
+)
+
+// TestLaunchedEtcdGrowsAndShrinks loses a machine while the cluster grows, shrinks it as the page and the error say, and loses the only
+// machine with an agent while it grows again.
+//
+//test:schedule alone (its machines would starve the clusters of other tests)
+//test:tier release
+//test:part etcd
+func TestLaunchedEtcdGrowsAndShrinks(t *testing.T) {
+	s := newEtcdSite(t)
+	s.launch("--nodes", "1")
+	s.wantIn(s.shell(s.balancer("doproxy-lb-1").ID, "cat /etc/doproxy-etcd/member.env"), "ETCD_INITIAL_CLUSTER_STATE=existing")
+
+	s.interrupt("adding a member on doproxy-lb-3", "launch", "--yes", "--nodes", "3")
+	s.destroy(s.balancer("doproxy-lb-2").ID)
+	s.wantIn(s.must("launch", "--yes"), "the store continues from doproxy-lb-1")
+	s.checkMembers(3)
+
+	s.underLoad("shrink by the page", func() {
+		s.typed(s.guide(etcdShrinkDrain))
+		s.asRoot(s.balancer("doproxy-lb-1"), s.guide(etcdShrinkRemove), "")
+		s.destroy(s.balancer("doproxy-lb-3").ID)
+		s.typed(s.guide(etcdShrinkLaunch)) // without a terminal, so it is no recovery
+	})
+	s.checkMembers(2)
+	s.underLoad("shrink by the fix", s.shrinkByFix)
+	s.checkMembers(1)
+
+	s.must("scale", "web", "3")
+	s.interrupt("adding a member on doproxy-lb-3", "launch", "--yes", "--nodes", "3")
+	s.destroy(s.balancer("doproxy-lb-1").ID)
+	s.wantIn(s.must("launch", "--yes"), "the store continues from doproxy-lb-2")
+	s.checkMembers(3)
+	s.awaitShell(s.balancer("doproxy-lb-1").ID, "curl -sf http://"+s.address+"/ | grep web-2")
+}
+
+// shrinkByFix goes from two load balancers to one, with the commands in the error of a lower --nodes.
+func (s *etcdSite) shrinkByFix() {
+	const shrink = "doproxy launch --nodes 1"
+	rejection := s.wantExit(cli.ExitRefused, shrink)
+	commands := codeSpan.FindAllStringSubmatch(rejection, -1)
+	if len(commands) < 2 || !strings.Contains(commands[1][1], "member remove") {
+		s.t.Fatalf("got %s\nwant a drain, and then the removal of the member", rejection)
+	}
+
+	s.typed(commands[0][1])
+	s.asRoot(s.balancer("doproxy-lb-1"), commands[1][1], "")
+	s.destroy(s.balancer("doproxy-lb-2").ID)
+	s.typed(shrink)
+}
+
+func (s *etcdSite) balancer(name string) dosim.DropletView {
+	s.t.Helper()
+	for _, d := range s.balancers() {
+		if d.Name == name {
+			return d
+		}
+	}
+	s.t.Fatalf("got no droplet, want %s", name)
+	return dosim.DropletView{}
+}
