@@ -23,6 +23,7 @@ var (
 func TestLaunchedEtcdGrowsAndShrinks(t *testing.T) {
 	s := newEtcdSite(t)
 	s.launch("--nodes", "1")
+	s.enableHTTPS()
 	s.wantIn(s.shell(s.balancer("doproxy-lb-1").ID, "cat /etc/doproxy-etcd/member.env"), "ETCD_INITIAL_CLUSTER_STATE=existing")
 
 	s.interrupt("adding a member on doproxy-lb-3", "launch", "--yes", "--nodes", "3")

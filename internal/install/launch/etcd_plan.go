@@ -45,10 +45,14 @@ func (w *spec) store() string {
 func (pl *planner) followEtcdSettings(q *request, stored *inventory.LoadBalancers, tagged []cloud.Droplet) {
 	stored = cmp.Or(stored, &inventory.LoadBalancers{})
 	known := pl.folder.read()
-	var existing plan // it exceeds the count after an interrupted run, or the restore of an older backup
+	var existing plan
 	existing.sortDroplets(pl.cluster, &known, tagged)
+	count := cmp.Or(stored.Count, known.Nodes)
+	if len(existing.keep) > count { // a run that added load balancers was interrupted, or an older backup was restored
+		count = max(known.Nodes, len(existing.keep))
+	}
 
-	pl.nodes = cmp.Or(q.nodes, max(cmp.Or(stored.Count, known.Nodes), len(existing.keep)))
+	pl.nodes = cmp.Or(q.nodes, count)
 	pl.template.Size = cmp.Or(q.size, stored.Size, pl.template.Size)
 	pl.template.Image = cmp.Or(q.image, stored.Image, pl.template.Image)
 }
