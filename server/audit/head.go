@@ -82,7 +82,10 @@ func (p *publisher) publish(ctx context.Context) error {
 		}
 	}
 	now := p.w.durable.Load()
-	if now == nil || *now == headOf(&p.record) {
+	if now == nil {
+		return errNotYet
+	}
+	if isRecorded := *now == headOf(&p.record) && !p.isOfOtherDroplet(); isRecorded {
 		return errNotYet
 	}
 	if loss := p.w.loss.Load(); p.isLost && (loss == nil || now.Sequence < loss.Sequence) {
@@ -121,12 +124,10 @@ func (p *publisher) compare(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("compare the audit log with the inventory: %w", err)
 	}
-	p.isCompared = true
 	if !found && p.isOtherMachines() {
-		p.t.o.Logger.Info("starting a new audit log: the previous one belongs to an earlier machine with this node's name",
-			"entry", p.record.Sequence)
-		return nil
+		return p.dropRecord(ctx)
 	}
+	p.isCompared = true
 	if !found && !p.isLost {
 		p.isLost = true
 		p.t.lost(headOf(&p.record))
@@ -136,8 +137,28 @@ func (p *publisher) compare(ctx context.Context) error {
 
 // isOtherMachines says that the record is of a machine that had this node's name before.
 func (p *publisher) isOtherMachines() bool {
+	hasJustJoined := p.t.o.IsNewMember && p.t.noFile
+	return hasJustJoined || p.isOfOtherDroplet()
+}
+
+func (p *publisher) isOfOtherDroplet() bool {
+	areBothKnown := p.t.o.Droplet != 0 && p.record.Droplet != 0
+	return areBothKnown && p.t.o.Droplet != p.record.Droplet
+}
+
+// dropRecord deletes an earlier machine's record. Until this machine's first entry, a later start and `doproxy audit verify` would
+// otherwise compare the files with it.
+func (p *publisher) dropRecord(ctx context.Context) error {
 	o := &p.t.o
-	return p.t.noFile && (o.IsNewMember || o.Droplet != 0 && p.record.Droplet != 0 && o.Droplet != p.record.Droplet)
+	guard, op := inventory.Delete(o.Keys, &p.record)
+	if _, err := o.Store.Commit(ctx, inventory.Txn{Guards: []inventory.Guard{guard}, Ops: []inventory.Op{op}}); err != nil {
+		return fmt.Errorf("delete an earlier machine's audit record: %w", err)
+	}
+
+	o.Logger.Info("starting a new audit log: the previous one belongs to an earlier machine with this node's name", "entry", p.record.Sequence)
+	p.record = inventory.AuditHead{Node: o.Node}
+	p.isCompared = true
+	return nil
 }
 
 // lost records that the files lack an entry that the inventory knows.

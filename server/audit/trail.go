@@ -52,7 +52,7 @@ type Options struct {
 	// IsNewMember says that the node belongs to no store yet. If it has no file either, its trail begins when a token lets it join: what
 	// the inventory knows is the trail of the machine that had its name before.
 	IsNewMember bool
-	// Droplet is this machine's id at DigitalOcean; zero is not known. One of another id that has no file begins a trail too.
+	// Droplet is this machine's id at DigitalOcean; zero is not known. One of another id begins a trail too.
 	Droplet int64
 	// Syslog is where a copy goes, as CheckSyslog has it; empty is nowhere.
 	Syslog string

@@ -272,6 +272,65 @@ func TestReplacedMachine(t *testing.T) {
 	}
 }
 
+// A successor may restart before its first entry. From that entry on, its own files are held against the inventory.
+func TestSuccessorRestartsWithoutEntries(t *testing.T) {
+	for name, replace := range map[string]func(*node){
+		"another droplet": func(n *node) {
+			n.options.Droplet = 2
+			n.record(0)
+		},
+		"another droplet whose first agent was killed": func(n *node) {
+			n.options.Droplet = 2
+			n.write("")
+		},
+		"a new member whose droplet is unknown": func(n *node) {
+			n.options.Droplet, n.options.IsNewMember = 0, true
+			n.record(0)
+			n.options.IsNewMember = false
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newNode(t)
+			n.options.Droplet = 1
+			n.record(2)
+			n.options.Path = filepath.Join(t.TempDir(), "audit.log")
+			replace(n)
+
+			n.record(0)
+			if got := n.journal.types(); slices.Contains(got, audit.EventTrailCut) {
+				t.Fatalf("after a restart, got the events %v, want no %s", got, audit.EventTrailCut)
+			}
+			if kv, err := inventory.Get(t.Context(), n.options.Store, keys.AuditHead("lb-1")); err != nil || kv.Mod != 0 {
+				t.Errorf("got the record %s and the error %v, want neither", kv.Value, err)
+			}
+			n.record(3)
+			n.wantWhole(3)
+
+			n.write("")
+			n.record(0)
+			if got := n.journal.types(); !slices.Contains(got, audit.EventTrailCut) {
+				t.Errorf("after a truncation, got the events %v, want %s", got, audit.EventTrailCut)
+			}
+		})
+	}
+}
+
+// A disk that moves to another droplet keeps its trail, which stays protected without a new entry.
+func TestMovedDiskIsTruncated(t *testing.T) {
+	n := newNode(t)
+	n.options.Droplet = 1
+	n.record(2)
+	n.options.Droplet = 2
+	n.record(0)
+	n.wantWhole(2)
+
+	n.write("")
+	n.record(0)
+	if got := n.journal.types(); !slices.Contains(got, audit.EventTrailCut) {
+		t.Errorf("got the events %v, want %s", got, audit.EventTrailCut)
+	}
+}
+
 // What is done to the file under a running agent does not fit to what it writes next.
 func TestTamperingWhileTheAgentRuns(t *testing.T) {
 	for name, change := range map[string]func(t *testing.T, path string) error{
