@@ -249,6 +249,8 @@ type Member struct {
 	NoCloud   bool `json:"no_cloud,omitempty"`
 	// LaunchedAs is the node's setting etcd.launched_as.
 	LaunchedAs string `json:"launched_as,omitempty"`
+	// Size is that of the node's droplet. Only a node with LaunchedAs records it, because its cluster has no Machines.
+	Size string `json:"size,omitempty"`
 
 	Silence *Silence `json:"silence,omitempty"`
 

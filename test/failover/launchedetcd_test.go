@@ -7,7 +7,11 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/encoding/protojson"
+
 	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/ui/view"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/test/agenttest"
 )
 
@@ -37,4 +41,32 @@ func TestLaunchedEtcdNamesTheWay(t *testing.T) {
 			}
 		}
 	})
+}
+
+// The sizes come from DigitalOcean, so a cluster needs nothing from the launch that created it but etcd.launched_as.
+func TestLaunchedEtcdHasNameAndCost(t *testing.T) {
+	for launchedAs, want := range map[string]string{"shop": "$18", "": ""} {
+		t.Run("launched as "+launchedAs, func(t *testing.T) {
+			options := agenttest.Options{Configure: func(_ string, f *config.File) { f.Etcd.LaunchedAs = launchedAs }}
+			agenttest.Run(t, options, func(c *agenttest.Cluster) {
+				time.Sleep(time.Minute)
+				stdout, stderr, _ := c.Try("status", "-o", "json")
+				var status pb.GetStatusResponse
+				if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal([]byte(stdout), &status); err != nil {
+					t.Fatalf("%v: %s", err, stderr)
+				}
+
+				if got := status.GetLaunchName(); got != launchedAs {
+					t.Errorf("got the launch name %q, want %q", got, launchedAs)
+				}
+				got := ""
+				if status.LoadBalancersCostHourlyMicros != nil {
+					got = view.Monthly(status.GetLoadBalancersCostHourlyMicros())
+				}
+				if got != want {
+					t.Errorf("got %q a month for the load balancers, want %q", got, want)
+				}
+			})
+		})
+	}
 }

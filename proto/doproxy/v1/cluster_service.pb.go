@@ -1126,12 +1126,13 @@ type GetStatusResponse struct {
 	Health *Health `protobuf:"bytes,30,opt,name=health,proto3" json:"health,omitempty"`
 	// The last automatic backup. Unset only by versions without automatic backups.
 	Backup *BackupStatus `protobuf:"bytes,50,opt,name=backup,proto3" json:"backup,omitempty"`
-	// The name from `doproxy launch`, if the cluster manages its load balancers.
+	// The name from `doproxy launch`, if the cluster manages its load balancers or launch installed
+	// its etcd.
 	LaunchName string `protobuf:"bytes,51,opt,name=launch_name,json=launchName,proto3" json:"launch_name,omitempty"`
 	// The sum of all pools' steady_cost_hourly_micros. Unset by older versions.
 	SteadyCostHourlyMicros *int64 `protobuf:"varint,60,opt,name=steady_cost_hourly_micros,json=steadyCostHourlyMicros,proto3,oneof" json:"steady_cost_hourly_micros,omitempty"`
 	// Hourly cost of the load balancers, which no other cost includes, in millionths of a US dollar.
-	// Unset unless the cluster manages them and knows their price.
+	// Unset unless launch_name is set and their price is known.
 	LoadBalancersCostHourlyMicros *int64 `protobuf:"varint,61,opt,name=load_balancers_cost_hourly_micros,json=loadBalancersCostHourlyMicros,proto3,oneof" json:"load_balancers_cost_hourly_micros,omitempty"`
 	// Names that get no certificate until their DNS records point to the load balancers, sorted.
 	NamesAwaitingDns []string `protobuf:"bytes,62,rep,name=names_awaiting_dns,json=namesAwaitingDns,proto3" json:"names_awaiting_dns,omitempty"`

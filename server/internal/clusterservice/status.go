@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/launchedetcd"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/running"
 	"github.com/doproxy/doproxy/inventory"
@@ -45,8 +46,9 @@ func (s *Service) GetStatus(ctx context.Context, req *pb.GetStatusRequest) (*pb.
 	if st.Meta != nil {
 		resp.Uid = st.Meta.UID
 	}
+	resp.LaunchName = launchedetcd.Name(st)
 	if st.Machines != nil {
-		resp.LaunchName = st.Machines.Cluster
+		resp.LaunchName = cmp.Or(st.Machines.Cluster, resp.LaunchName)
 	}
 	if st.Err != nil {
 		resp.StoreErrorTime = api.Timestamp(st.Since)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/fleet"
+	"github.com/doproxy/doproxy/internal/model/launchedetcd"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -72,8 +73,14 @@ func LoadBalancersCost(st *inventory.State) *int64 {
 	return &cost
 }
 
-// loadBalancerSizes returns the size of each load balancer that runs once replacements have ended. Only a cluster that manages them knows.
+// loadBalancerSizes returns the size of each load balancer that runs once replacements have ended. Only a launched cluster knows.
 func loadBalancerSizes(st *inventory.State) (sizes []string) {
+	if launchedetcd.Name(st) != "" {
+		for m := range st.Members.Values() {
+			sizes = append(sizes, m.Size) // an older agent records none, which has no price
+		}
+		return sizes
+	}
 	if st.Machines == nil {
 		return nil
 	}
