@@ -38,7 +38,8 @@ func updateConditions(node string, s osupdates.Status, isReplaceable bool) (all 
 	add := func(kind inventory.EventType, message, fix string) {
 		all = append(all, inventory.Condition{Key: string(kind), Type: kind, Node: node, Message: message, Fix: fix})
 	}
-	fix := "run `doproxy node restart " + node + " --drain`, and update and reboot the machine when it prompts"
+	fix := "run `doproxy node restart " + node + " --drain`, and update and reboot the machine when it prompts, " +
+		"unless it warns that the store's quorum needs this node"
 	if isReplaceable {
 		fix = "run `doproxy node replace " + node + "`; load_balancers.max_age does that regularly"
 	}

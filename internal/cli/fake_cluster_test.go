@@ -40,6 +40,8 @@ type clusterFake struct {
 	stuck      string // a node whose agent does not come back
 	older      bool   // its agents know no rolling restarts
 	restart    inventory.State
+
+	restartWarning func(*doproxyv1.Node) string // of a drain; may be nil
 }
 
 func newClusterFake() clusterFake {
@@ -139,6 +141,9 @@ func (f *fake) drainNode(req *doproxyv1.DrainNodeRequest, stream grpc.ServerStre
 		Node: node, Sessions: 12, DnsExpireTime: timestamppb.New(f.now().Add(43 * time.Second)),
 		ReservedIps: []*doproxyv1.ReservedIp{{Address: "45.55.96.47", Node: node.GetName()}},
 		DnsRecords:  []*doproxyv1.DnsRecord{{Fqdn: "www.example.com", Address: "104.131.0.2", Node: node.GetName()}},
+	}
+	if f.restartWarning != nil {
+		m.RestartWarning = f.restartWarning(node)
 	}
 	if !req.GetValidateOnly() {
 		f.mu.Lock()

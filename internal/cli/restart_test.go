@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/inventory"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -173,5 +174,42 @@ func TestNodeRestartDrains(t *testing.T) {
 	got = b.run("node", "restart", "lb1", "--drain", "--no-progress")
 	if got.exit != 0 || !strings.HasSuffix(got.err, "lb1 is drained. If you want to replace HAProxy or reboot, do it now; Enter restarts the agent: ") {
 		t.Errorf("exit %d, stderr:\n%s", got.exit, got.err)
+	}
+}
+
+// A restart with --drain invites a reboot, so it has the warning of `node drain`.
+func TestNodeRestartWarnsOfQuorum(t *testing.T) {
+	const warning = "restarting it would stop scaling and failover"
+	always := func(*doproxyv1.Node) string { return warning }
+	onceDrained := func(n *doproxyv1.Node) string { return output.If(n.GetDrainTime() != nil, warning, "") }
+
+	for name, test := range map[string]struct {
+		flags   string
+		warning func(*doproxyv1.Node) string
+		prompt  string // follows the warning
+		want    bool
+	}{
+		"dry run":                     {"--drain --dry-run", always, "", true},
+		"before the confirmation":     {"--drain", always, "Restart the agent of lb2?", true},
+		"a member fails in the drain": {"--drain", onceDrained, "reboot, do it now", true},
+		"healthy store":               {"--drain", nil, "", false},
+		"no drain":                    {"--dry-run", always, "", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newRestartBench(t)
+			b.fake.restartWarning, b.answer = test.warning, "y\n"
+			got := b.run(strings.Fields("node restart lb2 --no-progress " + test.flags)...)
+			if got.exit != 0 {
+				t.Fatalf("got %+v, want success", got)
+			}
+
+			_, after, hasWarned := strings.Cut(got.err, warning)
+			if hasWarned != test.want {
+				t.Errorf("got %q, want a warning: %t", got.err, test.want)
+			}
+			if !strings.Contains(after, test.prompt) {
+				t.Errorf("got %q, want %q after the warning", got.err, test.prompt)
+			}
+		})
 	}
 }

@@ -46,7 +46,8 @@ its HAProxy is back in its earlier state. If a node does not return, the rest ar
 The leader coordinates this, so Ctrl-C stops waiting but does not cancel the restarts.
 
 With --drain, each node is drained first and undrained afterwards. In a terminal, the
-command prompts before each restart, so that you can upgrade HAProxy or reboot the node.`,
+command prompts before each restart, so that you can upgrade HAProxy or reboot the node.
+Like node drain, it warns if that reboot would end the store's quorum.`,
 		Example:           "  doproxy node restart --all --dry-run\n  doproxy node restart --all\n  doproxy node restart lb-2 --yes",
 		ValidArgsFunction: command.CompleteNodes(c, 0, false),
 	}
@@ -97,6 +98,11 @@ func restartAgents(s *session.Session, names []string, o restartOptions) error {
 	if o.force {
 		warnOfOverride(s, func(string) bool { return true })
 	}
+	if o.drain {
+		for _, a := range plan.GetAgents() {
+			warnOfQuorum(s, a.GetNode())
+		}
+	}
 	agents := "the agents of " + view.List(nodeIDs(plan)) + ", one at a time"
 	if len(plan.GetAgents()) == 1 {
 		agents = "the agent of " + nodeIDs(plan)[0]
@@ -120,6 +126,19 @@ func restartAgents(s *session.Session, names []string, o restartOptions) error {
 	return followRestarts(s, isAsking)
 }
 
+// warnOfQuorum warns if a reboot of the node would end the store's quorum now. The dry run of a drain has that warning.
+func warnOfQuorum(s *session.Session, node string) {
+	req := &doproxyv1.DrainNodeRequest{Name: node, ValidateOnly: true, Force: true}
+	m, err := progress.FirstResponse(s, client.Retry{Repeat: true}, s.DrainNode, req)
+	if err != nil {
+		s.Warnf("cannot check whether the store's quorum needs %s: %s", output.NodeID(output.Sanitize(node)), output.Sanitize(err.Error()))
+		return
+	}
+	if warning := m.GetRestartWarning(); warning != "" {
+		s.Warnf("%s", output.Sanitize(warning))
+	}
+}
+
 // nodeIDs returns the names of the nodes in a restart plan.
 func nodeIDs(plan *doproxyv1.RestartAgentsResponse) (names []string) {
 	for _, a := range plan.GetAgents() {
@@ -133,7 +152,12 @@ func followRestarts(s *session.Session, isAsking bool) error {
 	for {
 		last, err := progress.Follow(s, api.OperationRestart, nil,
 			"resume waiting with `doproxy node restart --follow`, or cancel with `doproxy node restart --cancel`")
-		if err == nil || !isAsking || last.GetState() != doproxyv1.Operation_STATE_WAITING {
+		if err == nil || last.GetState() != doproxyv1.Operation_STATE_WAITING {
+			return showRestarts(s, last, err)
+		}
+
+		warnOfQuorum(s, last.GetTarget()) // a member may have failed since the request
+		if !isAsking {
 			return showRestarts(s, last, err)
 		}
 		fmt.Fprintf(s.ErrOut, "%s is drained. If you want to replace HAProxy or reboot, do it now; Enter restarts the agent: ",
