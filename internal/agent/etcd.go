@@ -9,6 +9,7 @@ import (
 	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/etcdhealth"
+	"github.com/doproxy/doproxy/internal/model/launchedetcd"
 	"github.com/doproxy/doproxy/internal/model/storeaccess"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
@@ -37,7 +38,7 @@ func (a *agent) watchEtcd(ctx context.Context, reporter *node.Reporter) error {
 	if store == nil || a.cfg.Store != config.StoreEtcd { // the other store of a migration connects only when it is used
 		return nil
 	}
-	var history etcdhealth.History
+	history := etcdhealth.History{LaunchedAs: a.cfg.LaunchedEtcd()}
 	var observedAt time.Time
 	for {
 		if time.Since(observedAt) >= etcdStatusInterval {
@@ -45,7 +46,7 @@ func (a *agent) watchEtcd(ctx context.Context, reporter *node.Reporter) error {
 			history.Observe(store.Status(ctx), a.o.Now())
 		}
 
-		conditions := etcdConditions(a.cfg.Node, store.UnreachableEndpoints(), store.TLSState(), a.o.Now())
+		conditions := etcdConditions(a.cfg, store.UnreachableEndpoints(), store.TLSState(), a.o.Now())
 		conditions = append(conditions, history.NodeConditions(a.cfg.Node)...)
 		if a.mirror.State().Leader.Name == a.cfg.Node {
 			conditions = append(conditions, history.ClusterConditions()...)
@@ -59,7 +60,13 @@ func (a *agent) watchEtcd(ctx context.Context, reporter *node.Reporter) error {
 	}
 }
 
-func etcdConditions(name string, unreachable []etcd.UnreachableEndpoint, files etcd.TLSState, now time.Time) (all []inventory.Condition) {
+func etcdConditions(cfg *config.Config, unreachable []etcd.UnreachableEndpoint, files etcd.TLSState, now time.Time) (all []inventory.Condition) {
+	name := cfg.Node
+	memberFix := "start that member; if it was replaced, update etcd.endpoints in doproxy.yml and restart the agent"
+	if launched := cfg.LaunchedEtcd(); launched != "" {
+		memberFix = launchedetcd.RepairFix(launched)
+	}
+
 	for _, endpoint := range unreachable {
 		if now.Sub(endpoint.Since) < etcdWarningDelay {
 			continue
@@ -70,9 +77,7 @@ func etcdConditions(name string, unreachable []etcd.UnreachableEndpoint, files e
 		}
 		all = append(all, inventory.Condition{
 			Key: string(condition.StoreEndpointUnreachable) + " " + endpoint.Host, Type: condition.StoreEndpointUnreachable, Node: name,
-			Since: timing.Stamp(endpoint.Since), Message: message,
-			Fix: cmp.Or(storeaccess.Fix(endpoint.Err),
-				"start that member; if it was replaced, update etcd.endpoints in doproxy.yml and restart the agent"),
+			Since: timing.Stamp(endpoint.Since), Message: message, Fix: cmp.Or(storeaccess.Fix(endpoint.Err), memberFix),
 		})
 	}
 

@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -145,5 +146,35 @@ func TestNearlyFullEtcd(t *testing.T) {
 	}
 	if got := reporter.Conditions(node.SourceEtcd); len(got) != 1 || got[0].Type != "store.filling" {
 		t.Errorf("got %+v, want store.filling", got)
+	}
+}
+
+func TestFixesOfDeadMember(t *testing.T) {
+	const launch = "`doproxy launch --name shop`"
+	for launchedAs, wantsLaunch := range map[string]bool{"shop": true, "": false} {
+		settings := &config.Etcd{Endpoints: []string{fmt.Sprintf("http://127.0.0.1:%d", freeport.Port(t))}, LaunchedAs: launchedAs}
+		a := &agent{cfg: &config.Config{Node: "lb-1", Store: config.StoreEtcd, Etcd: settings}}
+		a.o = Options{Config: a.cfg, Stores: map[string]migrate.Store{}, Now: func() time.Time { return time.Now().Add(time.Hour) }}
+		if err := a.o.openStores(); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = a.o.Close() })
+		keys, logger := inventory.KeysOf("test"), slog.New(slog.DiscardHandler)
+		a.mirror = mirror.New(a.o.Store, keys, logger)
+		a.store = inventory.NewWriteMonitor(a.o.Store, a.o.Store, keys, logger)
+		reporter := node.NewReporter(node.ReporterOptions{Self: node.Identity{Name: "lb-1"}, Now: time.Now})
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel() // the loop runs once
+		_ = a.watchEtcd(ctx, reporter)
+
+		problems := append(reporter.Conditions(node.SourceEtcd), *a.storeProblem())
+		if len(problems) != 2 {
+			t.Fatalf("got %+v, want an unreachable endpoint and an unreachable store", problems)
+		}
+		for _, c := range problems {
+			if strings.Contains(c.Fix, launch) != wantsLaunch {
+				t.Errorf("launched as %q: %s: got the fix %q, want %s in it: %t", launchedAs, c.Type, c.Fix, launch, wantsLaunch)
+			}
+		}
 	}
 }

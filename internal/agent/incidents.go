@@ -10,6 +10,7 @@ import (
 
 	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/internal/controller/incident"
+	"github.com/doproxy/doproxy/internal/model/launchedetcd"
 	"github.com/doproxy/doproxy/internal/model/storeaccess"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/webhook"
@@ -69,6 +70,9 @@ func (a *agent) storeProblem() *inventory.Condition {
 	const effect = ": scaling, healing and failover are suspended"
 	c := &inventory.Condition{Node: a.cfg.Node,
 		Fix: "start the nodes that are down; if most are lost, see `doproxy help docs/disaster-recovery.md`"}
+	if name := a.cfg.LaunchedEtcd(); name != "" {
+		c.Fix = launchedetcd.QuorumFix(name, "the nodes that are down")
+	}
 	switch st, readOnly := a.mirror.State(), a.storeConditions(); {
 	case storeaccess.Fix(st.Err) != "":
 		c.Type = inventory.EventStoreUnreachable

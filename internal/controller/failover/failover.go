@@ -12,6 +12,7 @@ import (
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/model/launchedetcd"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -163,7 +164,10 @@ func countVoters(m inventory.Membership) (n int) {
 // conditions returns one condition for each reason why an address would not fail over. It judges how the cluster is built; load
 // balancers that are down have conditions of their own.
 func conditions(s *inventory.State, account []cloud.ReservedIP, voters int) (all []inventory.Condition) {
-	const addNodes = "add load balancers with `doproxy launch` or `doproxy setup --join`"
+	addNodes := "add load balancers with `doproxy launch` or `doproxy setup --join`"
+	if name := launchedetcd.Name(s); name != "" {
+		addNodes = "add load balancers with " + launchedetcd.Command(name) + " and a higher --nodes"
+	}
 	add := func(a netip.Addr, why, fix string) {
 		all = append(all, inventory.Condition{
 			Key: string(condition.IngressNoFailover) + " " + a.String(), Type: condition.IngressNoFailover, Fix: fix,

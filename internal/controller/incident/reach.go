@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/doproxy/doproxy/internal/model/eligibility"
+	"github.com/doproxy/doproxy/internal/model/launchedetcd"
 	"github.com/doproxy/doproxy/internal/model/problem"
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/model/storeaccess"
@@ -70,7 +71,7 @@ func (r reach) explain(c inventory.Condition) inventory.Condition {
 	// A store that responds with an error has its own fix, and recovering it would do harm.
 	mayBeDown := storeaccess.Fix(r.state.Err) == "" && !errors.Is(r.state.Err, inventory.ErrMoved)
 	if mayBeDown && len(r.silent) > 0 {
-		c.Fix = "start " + prose.List(r.silent, mostNodes) + "; if they are lost, see `doproxy help docs/disaster-recovery.md`"
+		c.Fix = r.quorumFix()
 	}
 	if mayBeDown && r.mayBeCutOff() {
 		c = r.addDoubt(c)
@@ -99,6 +100,15 @@ func (r reach) explain(c inventory.Condition) inventory.Condition {
 	c.Message = prose.Sentences(sentences...)
 	c.Fix = strings.Join(fixes, "; ")
 	return c
+}
+
+// quorumFix says how to restore a quorum that needs the silent nodes.
+func (r reach) quorumFix() string {
+	silent := prose.List(r.silent, mostNodes)
+	if name := launchedetcd.Name(r.state); name != "" {
+		return launchedetcd.QuorumFix(name, silent)
+	}
+	return "start " + silent + "; if they are lost, see `doproxy help docs/disaster-recovery.md`"
 }
 
 // addDoubt says that the problem may be the sender's alone. Recovering the store there would make a second cluster.

@@ -2,6 +2,7 @@ package incident
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/doproxy/doproxy/internal/model/storeaccess"
@@ -20,5 +21,18 @@ func TestPageKeepsTheFixOfAnAccessError(t *testing.T) {
 	alone := newReach(st, []peer.Result[peerStatus]{{Node: "lb-1"}})
 	if got := alone.explain(inventory.Condition{Fix: want}).Fix; got != want {
 		t.Errorf("got the fix %q, want %q", got, want)
+	}
+}
+
+func TestPageOfLaunchedEtcdNamesLaunch(t *testing.T) {
+	st := inventory.NewState()
+	st.Err = inventory.ErrUnavailable
+	for _, name := range []string{"lb-1", "lb-2", "lb-3"} {
+		st.Members.Set(name, &inventory.Member{Name: name, PeerAddress: name + ":7478", LaunchedAs: "shop"})
+	}
+
+	got := newReach(st, []peer.Result[peerStatus]{{Node: "lb-1"}}).explain(inventory.Condition{}).Fix
+	if want := "`doproxy launch --name shop`"; !strings.Contains(got, want) {
+		t.Errorf("got the fix %q, want %q in it", got, want)
 	}
 }

@@ -80,7 +80,7 @@ var clusterTypes = []Entry{
 	{
 		Type: StoreEndpointUnreachable, Kind: Condition, Severity: Warning,
 		Meaning: "A node has had no connection to one of its etcd.endpoints for five minutes.",
-		Fix:     "Start the member. If it was replaced, update etcd.endpoints and restart the agent.",
+		Fix:     "Start the member. If it was replaced, update etcd.endpoints and restart the agent. On a launched etcd, run doproxy launch.",
 		Traits:  FailsVerify,
 		Guide:   Guide{Links: []Link{ToNodes}},
 	},
@@ -93,7 +93,7 @@ var clusterTypes = []Entry{
 	{
 		Type: StoreFilling, Kind: Condition, Severity: Warning,
 		Meaning: "etcd's database has reached 80% of its quota, or will be full within a week.",
-		Fix:     "See doproxy help docs/etcd.md#compaction.",
+		Fix:     "See doproxy help docs/etcd.md#compaction. On a launched etcd, defragment it or raise its quota.",
 		Traits:  FailsVerify,
 		Guide:   Guide{Links: []Link{ToNodes}},
 	},
@@ -108,7 +108,7 @@ var clusterTypes = []Entry{
 	{
 		Type: StoreMemberUnlisted, Kind: Condition, Severity: Warning,
 		Meaning: "An etcd member has been missing from a node's etcd.endpoints for five minutes.",
-		Fix:     "Add it, and restart the agent.",
+		Fix:     "Add it, and restart the agent. On a launched etcd, run doproxy launch.",
 		Traits:  FailsVerify,
 		Guide:   Guide{Links: []Link{ToNodes}},
 	},

@@ -104,7 +104,7 @@ var nodeTypes = []Entry{
 	{
 		Type: NodeRebootRequired, Kind: Condition, Severity: Info,
 		Meaning: "An update on a load balancer takes effect only after a reboot.",
-		Fix:     "Replace it, or drain and reboot it.",
+		Fix:     "Run doproxy node restart NODE --drain, and reboot it at the prompt unless that warns of the store's quorum.",
 		Guide:   Guide{Links: []Link{ToNodes}},
 	},
 	{
@@ -121,8 +121,9 @@ var nodeTypes = []Entry{
 	},
 	{
 		Type: NodeSilent, Kind: Condition, Severity: Critical,
-		Meaning:   "A node is unresponsive. Its HAProxy may still be serving.",
-		Fix:       "Start its agent. If it is permanently gone, run doproxy cluster member delete NODE, or with etcd doproxy node delete NODE.",
+		Meaning: "A node is unresponsive. Its HAProxy may still be serving.",
+		Fix: "Start its agent. If it is permanently gone, run doproxy cluster member delete NODE, or with your own etcd doproxy node " +
+			"delete NODE. On a launched etcd, delete its droplet and run doproxy launch.",
 		Family:    Machine,
 		SymptomOf: []inventory.EventType{inventory.EventNodeRestarting, inventory.EventNodeDrained},
 		Paging:    Paging{Outage: NodeOutage, NeedsAction: true, AddsImpact: true},
@@ -145,13 +146,13 @@ var nodeTypes = []Entry{
 	{
 		Type: NodeUpdatesFailed, Kind: Condition, Severity: Warning,
 		Meaning: "A new load balancer could not install its security updates, and serves without them.",
-		Fix:     "Install them on the node, or replace it with doproxy node replace.",
+		Fix:     "Install them on the node, or on Raft replace it with doproxy node replace.",
 		Guide:   Guide{Links: []Link{ToNodes}},
 	},
 	{
 		Type: NodeUpdatesPending, Kind: Condition, Severity: Info,
 		Meaning: "A load balancer has pending security updates, or cannot find out.",
-		Fix:     "Replace it with doproxy node replace, or set load_balancers.max_age.",
+		Fix:     "Install them during doproxy node restart NODE --drain. On Raft, doproxy node replace and load_balancers.max_age also do.",
 		Guide:   Guide{Links: []Link{ToNodes}},
 	},
 	{

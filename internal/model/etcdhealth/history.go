@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/model/launchedetcd"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -20,6 +21,9 @@ const (
 
 // History turns successive statuses into conditions. The zero value is ready.
 type History struct {
+	// LaunchedAs is the cluster's name if `doproxy launch` installed etcd, which then also repairs it.
+	LaunchedAs string
+
 	members []trackedMember
 	space   space
 }
@@ -56,7 +60,7 @@ func (h *History) Observe(s Status, now time.Time) {
 
 // ClusterConditions returns the problems of etcd itself. All nodes find the same ones, so only one should report them.
 func (h *History) ClusterConditions() []inventory.Condition {
-	all := h.space.conditions()
+	all := h.space.conditions(h.fillingFix())
 	for _, m := range h.members {
 		if !m.hasBeen(NoLeader, noLeaderDelay) {
 			continue
@@ -64,7 +68,7 @@ func (h *History) ClusterConditions() []inventory.Condition {
 		all = append(all, inventory.Condition{
 			Key: string(condition.StoreMemberNoLeader) + " " + m.label(), Type: condition.StoreMemberNoLeader, Since: timing.Stamp(m.since),
 			Message: fmt.Sprintf("the etcd member %s has no leader, so it does not count towards the quorum", m.label()),
-			Fix:     "let it and the other members reach each other's peer port (2380 by default); see `doproxy help docs/etcd.md#health`",
+			Fix:     h.noLeaderFix(),
 		})
 	}
 	return all
@@ -76,15 +80,36 @@ func (h *History) NodeConditions(node string) (all []inventory.Condition) {
 		if !m.IsVoter || !m.hasBeen(Unlisted, unlistedDelay) {
 			continue
 		}
-		fix := "add " + m.Endpoint + " to etcd.endpoints in doproxy.yml, and restart the agent"
-		if m.Endpoint == "" {
-			fix = fmt.Sprintf("it has never started: start it, or run `etcdctl member remove %x`", m.ID)
-		}
 		all = append(all, inventory.Condition{
 			Key: string(condition.StoreMemberUnlisted) + " " + m.label(), Type: condition.StoreMemberUnlisted, Node: node,
-			Since: timing.Stamp(m.since), Fix: fix,
+			Since: timing.Stamp(m.since), Fix: h.unlistedFix(m.Member),
 			Message: fmt.Sprintf("the etcd member %s is not in etcd.endpoints, so this node cannot use it when another one fails", m.label()),
 		})
 	}
 	return all
+}
+
+func (h *History) fillingFix() string {
+	if h.LaunchedAs != "" { // its compaction is on
+		return "run `etcdctl defrag --cluster` as root on a load balancer; if that frees too little, raise the quota: " +
+			"see `doproxy help docs/etcd.md#limits`"
+	}
+	return "run every member with " + CompactionFlag + ", then compact and defragment: see `doproxy help docs/etcd.md#compaction`"
+}
+
+func (h *History) noLeaderFix() string {
+	if h.LaunchedAs != "" {
+		return "let it and the other members reach each other's port 2380; if they do, " + launchedetcd.ReplaceFix(h.LaunchedAs)
+	}
+	return "let it and the other members reach each other's peer port (2380 by default); see `doproxy help docs/etcd.md#health`"
+}
+
+func (h *History) unlistedFix(m Member) string {
+	if h.LaunchedAs != "" {
+		return launchedetcd.RepairFix(h.LaunchedAs)
+	}
+	if m.Endpoint == "" {
+		return fmt.Sprintf("it has never started: start it, or run `etcdctl member remove %x`", m.ID)
+	}
+	return "add " + m.Endpoint + " to etcd.endpoints in doproxy.yml, and restart the agent"
 }

@@ -68,3 +68,31 @@ func TestConditionsNeedLastingEvidence(t *testing.T) {
 	check(20, Unknown, 0, "store.filling")
 	check(21, Healthy, 10)
 }
+
+func TestFixesDependOnWhoInstalledEtcd(t *testing.T) {
+	const launch = "`doproxy launch --name shop`"
+	status := Status{Members: []Member{
+		{Name: "full", IsVoter: true, State: Healthy, Size: 90, Quota: 100},
+		{Name: "cut off", IsVoter: true, State: NoLeader},
+		{Name: "new", IsVoter: true, State: Unlisted, Endpoint: "https://10.0.0.3:2379"},
+		{ID: 0xab, IsVoter: true, State: Unlisted},
+	}}
+	for launchedAs, want := range map[string][]string{
+		"":     {CompactionFlag, "peer port", "etcd.endpoints", "etcdctl member remove ab"},
+		"shop": {"raise the quota", launch, launch, launch},
+	} {
+		h := History{LaunchedAs: launchedAs}
+		h.Observe(status, start)
+		h.Observe(status, start.Add(time.Hour))
+
+		got := append(h.ClusterConditions(), h.NodeConditions("lb-1")...)
+		if len(got) != len(want) {
+			t.Fatalf("got %+v, want %d conditions", got, len(want))
+		}
+		for i, c := range got {
+			if !strings.Contains(c.Fix, want[i]) {
+				t.Errorf("launched as %q: %s: got the fix %q, want %q in it", launchedAs, c.Key, c.Fix, want[i])
+			}
+		}
+	}
+}

@@ -86,7 +86,7 @@ func (s *space) daysLeft() float64 {
 	return float64(quotaOf(s.fullest)-s.fullest.Size) / growth
 }
 
-func (s *space) conditions() []inventory.Condition {
+func (s *space) conditions(fix string) []inventory.Condition {
 	if s.since.IsZero() {
 		return nil
 	}
@@ -103,6 +103,6 @@ func (s *space) conditions() []inventory.Condition {
 	return []inventory.Condition{{
 		Key: string(condition.StoreFilling), Type: condition.StoreFilling, Since: timing.Stamp(s.since),
 		Message: message + "; a full etcd stops scaling and failover",
-		Fix:     "run every member with " + CompactionFlag + ", then compact and defragment: see `doproxy help docs/etcd.md#compaction`",
+		Fix:     fix,
 	}}
 }

@@ -18,3 +18,13 @@ func Command(name string) string { return "`doproxy launch --name " + name + "`"
 
 // ReplaceFix says how to replace a load balancer of the cluster with a name.
 func ReplaceFix(name string) string { return "delete its droplet, and run " + Command(name) }
+
+// RepairFix says how to bring back a dead etcd member of the cluster with a name, whether or not its droplet still runs.
+func RepairFix(name string) string {
+	return "run " + Command(name) + ", after deleting the droplet of any load balancer that is permanently lost"
+}
+
+// QuorumFix says how to restore the quorum of the cluster with a name. down says which load balancers to start first.
+func QuorumFix(name, down string) string {
+	return "start " + down + "; if that does not help, " + RepairFix(name) + ": see `doproxy help docs/etcd.md#restore-the-quorum`"
+}

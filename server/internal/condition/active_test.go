@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -56,5 +57,13 @@ func TestStoreAccessError(t *testing.T) {
 		if got := Active(&inventory.State{Err: err})[0].Fix; got != want {
 			t.Errorf("%v: got the fix %q, want %q", err, got, want)
 		}
+	}
+}
+
+func TestLostQuorumOfLaunchedEtcd(t *testing.T) {
+	members := inventory.MapOf(map[string]*inventory.Member{"shop-lb-1": {Name: "shop-lb-1", LaunchedAs: "shop"}})
+	got := Active(&inventory.State{Err: inventory.ErrUnavailable, Members: members})[0].Fix
+	if want := "`doproxy launch --name shop`"; !strings.Contains(got, want) {
+		t.Errorf("got the fix %q, want %q in it", got, want)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/model/launchedetcd"
 	"github.com/doproxy/doproxy/internal/model/nocloud"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/storeaccess"
@@ -44,10 +45,15 @@ func unreachableStore(st *inventory.State) inventory.Condition {
 		return inventory.Condition{Type: inventory.EventStoreUnreachable, Since: st.Since, Fix: fix,
 			Message: "this node cannot use the store, so it shows its last known state: " + st.Err.Error()}
 	}
+
+	restore := "restart the store's members; if most are lost, see `doproxy help docs/disaster-recovery.md`"
+	if name := launchedetcd.Name(st); name != "" {
+		restore = launchedetcd.QuorumFix(name, "the load balancers that are down")
+	}
 	return inventory.Condition{Type: inventory.EventStoreUnreachable, Since: st.Since,
 		Message: "the quorum is lost or this node cannot reach the store, so it shows its last known state: " + st.Err.Error(),
 		Fix: "run `doproxy status` on another load balancer: if the store works there, repair this node's private network; otherwise " +
-			"restart the store's members; if most are lost, see `doproxy help docs/disaster-recovery.md`"}
+			restore}
 }
 
 // NoCandidate returns a condition if no election can succeed, or nil.
