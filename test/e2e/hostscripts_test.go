@@ -56,7 +56,7 @@ func TestLogsExample(t *testing.T) {
 // awaitSetup waits until a droplet's setup script has succeeded, and fails if the unit ever reported it as failed.
 func awaitSetup(t *testing.T, m *machinetest.Machine) {
 	t.Helper()
-	journal := func() string { return m.Run("journalctl", "--identifier=doproxy-container", "--lines=200") }
+	journal := func() string { return m.Run("journalctl", "--merge", "--identifier=doproxy-container", "--lines=200") }
 	eventually(t, m.Name+" is set up", func() error {
 		if err := m.Command(t.Context(), "test", "-e", "/var/lib/doproxy-container/set-up").Run(); err != nil {
 			return fmt.Errorf("%w:\n%s", err, journal())

@@ -42,6 +42,7 @@ func (m *Machine) seed(s Spec) error {
 }
 
 // vendorParts is vendor data as DigitalOcean sends it: a configuration, and a script that cloud-init runs before the user's commands.
+// The script replaces the machine ID, so journalctl finds no files until journald restarts.
 // Like the installer of DigitalOcean's console agent, the script does not wait for apt's locks: it sleeps, and tries up to five times.
 const vendorParts = `Content-Type: multipart/mixed; boundary="part"
 MIME-Version: 1.0
@@ -56,7 +57,11 @@ Content-Type: text/cloud-config
 Content-Type: text/x-shellscript
 
 #!/usr/bin/python3
-import fcntl, time
+import fcntl, os, time, uuid
+with open("/etc/machine-id.new", "w") as file:
+    print(uuid.uuid4().hex, file=file)
+os.system("! mountpoint -q /etc/machine-id || umount /etc/machine-id")
+os.replace("/etc/machine-id.new", "/etc/machine-id")
 time.sleep(%.2[2]f)
 for attempt in range(5):
     try:

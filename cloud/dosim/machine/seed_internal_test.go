@@ -23,7 +23,8 @@ func TestVendorScriptDoesNotWaitForApt(t *testing.T) {
 	}
 
 	_, script, _ := strings.Cut(Spec{}.vendorData(), "#!/usr/bin/python3\n")
-	script = strings.NewReplacer("/var/lib/dpkg", dir, "/var/lib/apt/lists", dir, "time.sleep(", "float(", "--part--", "").Replace(script)
+	script = strings.NewReplacer("/etc", dir, "/var/lib/dpkg", dir, "/var/lib/apt/lists", dir, "time.sleep(", "float(", "--part--", "").
+		Replace(script)
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, "python3", "-c", script).CombinedOutput()
@@ -33,5 +34,8 @@ func TestVendorScriptDoesNotWaitForApt(t *testing.T) {
 
 	if got := strings.Count(string(out), "found apt locked"); got != 5 {
 		t.Errorf("got %d failed attempts, want 5:\n%s", got, out)
+	}
+	if id, err := os.ReadFile(filepath.Join(dir, "machine-id")); len(id) != 33 {
+		t.Errorf("got the machine ID %q and the error %v, want a line of 32 digits", id, err)
 	}
 }

@@ -46,11 +46,14 @@ func (h Host) run(ctx context.Context, doing, script string, input []byte) (stri
 }
 
 // installScript masks Debian's unit, which the package would start without TLS, and restart at each upgrade.
+// A new droplet changes its machine ID after journald has started, which hides the journal until journald restarts. Installing the packages
+// waits for that change, and the member starts later.
 const installScript = `set -e
 script=$(cat)
 if [ ! -e ` + envFile + ` ]; then
 	systemctl mask --quiet etcd.service
 	sh -c "$script" sh etcd-server etcd-client
+	systemctl restart systemd-journald || true
 fi
 etcd --version`
 
