@@ -60,7 +60,8 @@ func (a *agent) watchEtcd(ctx context.Context, reporter *node.Reporter) error {
 	}
 }
 
-func etcdConditions(cfg *config.Config, unreachable []etcd.UnreachableEndpoint, files etcd.TLSState, now time.Time) (all []inventory.Condition) {
+func etcdConditions(cfg *config.Config, unreachable []etcd.UnreachableEndpoint, files etcd.TLSState, now time.Time) []inventory.Condition {
+	var all []inventory.Condition
 	name := cfg.Node
 	memberFix := "start that member; if it was replaced, update etcd.endpoints in doproxy.yml and restart the agent"
 	if launched := cfg.LaunchedEtcd(); launched != "" {

@@ -41,6 +41,7 @@ func TestDeadVoter(t *testing.T) {
 
 	c.killNode(2)
 	c.awaitOutput("node drain lb-2 --dry-run", warning)
+	c.awaitOutput("node restart lb-2 --drain --dry-run", warning)
 	c.awaitOutput("status -o json", "node.silent", fix)
 	c.awaitOutput("node delete lb-3", "forgotten")
 	c.awaitOutput("status", "store.voter_down", fix)
