@@ -80,7 +80,7 @@ func (p *planner) template(isRepair bool, old inventory.Machine) inventory.Templ
 	region := p.regionFor(old)
 	peer := p.peer(region)
 	t := inventory.Template{
-		Region: peer.Region, Size: peer.Size, VPC: peer.VPC, IPv6: peer.PublicIPv6.IsValid(), SSHKeys: p.settings.SSHKeys,
+		Region: peer.Region, Size: peer.Size, VPC: peer.VPC, IPv6: peer.PublicIPv6.IsValid(), SSHKeys: provision.ConfiguredKeys(p.state.Settings),
 		Tags: slices.DeleteFunc(slices.Clone(peer.Tags), func(tag string) bool {
 			return strings.HasPrefix(tag, provision.HostKeyTag(p.record.Cluster, ""))
 		}),
@@ -98,9 +98,6 @@ func (p *planner) template(isRepair bool, old inventory.Machine) inventory.Templ
 	}
 	if !isRepair || p.record.Backoff.Failures%2 == 0 {
 		t.Size, t.Image = cmp.Or(p.settings.Size, t.Size), cmp.Or(p.settings.Image, t.Image)
-	}
-	if len(t.SSHKeys) == 0 {
-		t.SSHKeys = p.state.Settings.DefaultSSHKeys()
 	}
 	return t
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -24,7 +23,7 @@ type Account interface {
 type Order struct {
 	Name     string
 	Template inventory.Template
-	// UID is the cluster's, whose invited administrators may log in. It is empty for a new cluster.
+	// UID is the cluster's, whose invited administrators may log in. It is empty if the template has all keys.
 	UID string
 	// Host and BootstrapKey are as for UserData.
 	Host         KeyPair
@@ -60,7 +59,25 @@ func (o Order) Create(ctx context.Context, account Account) (d cloud.Droplet, er
 	if listErr != nil {
 		return d, err
 	}
-	ids := slices.Collect(maps.Values(known))
-	t.SSHKeys = slices.DeleteFunc(slices.Clone(t.SSHKeys), func(key string) bool { return known[key] == "" && !slices.Contains(ids, key) })
+	t.SSHKeys = ExistingKeys(t.SSHKeys, known)
 	return account.CreateDroplet(ctx, o.Name, t)
+}
+
+// ConfiguredKeys returns the SSH keys that a cluster's settings name for new load balancers. Create adds those of invited administrators.
+func ConfiguredKeys(s *inventory.Settings) []string {
+	if s.LoadBalancers != nil && len(s.LoadBalancers.SSHKeys) > 0 {
+		return s.LoadBalancers.SSHKeys
+	}
+	return s.DefaultSSHKeys()
+}
+
+// ExistingKeys returns the fingerprints of the keys that the account still has. known has its IDs by fingerprint, and a key may be either.
+func ExistingKeys(keys []string, known map[string]string) (fingerprints []string) {
+	for fingerprint, id := range known {
+		if slices.ContainsFunc(keys, func(key string) bool { return key == id || strings.EqualFold(key, fingerprint) }) {
+			fingerprints = append(fingerprints, fingerprint)
+		}
+	}
+	slices.Sort(fingerprints)
+	return fingerprints
 }

@@ -99,6 +99,19 @@ func (r *Remote) HasProgram(ctx context.Context, p *Program) (bool, error) {
 	return strings.HasPrefix(sum, p.sum), err
 }
 
+// ReadProgram returns the program that is installed on the machine. Only root can change that file, unlike what the agent's process runs.
+func (r *Remote) ReadProgram(ctx context.Context) (*Program, error) {
+	data, err := r.ReadFile(ctx, "/usr/bin/doproxy")
+	if err != nil {
+		return nil, err
+	}
+	p, err := ParseProgram(data)
+	if err != nil {
+		return nil, fmt.Errorf("%s: /usr/bin/doproxy is missing or damaged: %w", r.Name, err)
+	}
+	return p, nil
+}
+
 // setupCommand is how `doproxy setup` runs on a machine. What an interrupted run left behind there ends first.
 const setupCommand = "flock /run/lock/doproxy-launch /usr/bin/doproxy setup --yes --node "
 

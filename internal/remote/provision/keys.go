@@ -1,6 +1,7 @@
 package provision
 
 import (
+	"bytes"
 	"context"
 	"crypto/ed25519"
 	"crypto/rand"
@@ -65,6 +66,17 @@ func UserData(host KeyPair, bootstrapKey string) (string, error) {
 func (r *Remote) RevokeBootstrapKey(ctx context.Context) error {
 	_, err := r.Run(ctx, "sed -i '/ "+bootstrapComment+"$/d' /root/.ssh/authorized_keys", nil, nil)
 	return err
+}
+
+// ReadAuthorizedKeys returns the fingerprints of the keys that may log in as root without restrictions.
+func (r *Remote) ReadAuthorizedKeys(ctx context.Context) (fingerprints []string, err error) {
+	text, err := r.ReadFile(ctx, "/root/.ssh/authorized_keys")
+	for line := range bytes.Lines(text) {
+		if key, _, options, _, err := ssh.ParseAuthorizedKey(line); err == nil && len(options) == 0 {
+			fingerprints = append(fingerprints, ssh.FingerprintLegacyMD5(key))
+		}
+	}
+	return fingerprints, err
 }
 
 // Both commands can be repeated after an interruption.
