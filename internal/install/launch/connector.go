@@ -21,6 +21,7 @@ type connector struct {
 	*invocation
 	dial  provision.Dialer
 	login []ssh.AuthMethod
+	key   ssh.PublicKey // one of those in login
 
 	agentSocket string
 	agent       net.Conn // to the user's ssh-agent; nil if it is not needed
@@ -36,7 +37,8 @@ func (c *connector) useOwnKey() (ssh.PublicKey, error) {
 		return nil, err
 	}
 	c.login = []ssh.AuthMethod{ssh.PublicKeys(signer)}
-	return signer.PublicKey(), nil
+	c.key = signer.PublicKey()
+	return c.key, nil
 }
 
 // useAgent logs in with the keys of the user's ssh-agent. The connection to it lasts until the run ends.
@@ -51,9 +53,11 @@ func (c *connector) useAgent(ctx context.Context) error {
 	}
 	c.agent = conn
 	keys := agent.NewClient(conn)
-	if all, err := keys.List(); err != nil || len(all) == 0 {
+	all, err := keys.List()
+	if err != nil || len(all) == 0 {
 		return misused("--ssh-key: the ssh-agent has no key", fix)
 	}
+	c.key = all[0]
 	c.login = []ssh.AuthMethod{ssh.PublicKeysCallback(keys.Signers)}
 	return nil
 }

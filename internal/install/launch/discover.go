@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/internal/remote/provision"
@@ -17,13 +18,18 @@ func (pl *planner) discover(ctx context.Context, q *request, s *observed) error 
 		return nil
 	}
 	droplets := slices.DeleteFunc(slices.Clone(s.tagged), func(d cloud.Droplet) bool { return !provision.IsMachine(q.name, d.Name) })
-	for _, d := range droplets {
-		if isOff(d) {
-			continue
+	running := slices.DeleteFunc(slices.Clone(droplets), isOff)
+	hasLogin := len(q.sshKeys) > 0 || pl.folder.hasLoginKey()
+	if len(running) > 0 && !hasLogin {
+		return nil
+	}
+	if unpublished := slices.DeleteFunc(slices.Clone(running), isPublished); len(unpublished) > 0 {
+		if _, hasEtcd := s.tags[etcdMarker(q.name, r.UID)]; hasEtcd && len(unpublished) < len(running) {
+			return pl.explainForeignMachines(unpublished, len(running))
 		}
-		if provision.HostKeyOf(d) == "" || len(q.sshKeys) == 0 && !pl.folder.hasLoginKey() {
-			return nil
-		}
+		return nil
+	}
+	for _, d := range running {
 		r.Machines[d.Name] = publishedMachine(d)
 	}
 	if len(r.Machines) == 0 && pl.backup == nil {
@@ -46,6 +52,36 @@ func (pl *planner) discover(ctx context.Context, q *request, s *observed) error 
 	}
 	pl.folder.record = r
 	return pl.chooseTemplate(q)
+}
+
+func isPublished(d cloud.Droplet) bool { return provision.HostKeyOf(d) != "" }
+
+// checkOwnMachines rejects load balancers whose host keys only another workstation has, because its launch did not finish.
+func (pl *planner) checkOwnMachines(p *plan) error {
+	if pl.stored != nil { // the leader finishes its own
+		return nil
+	}
+	running := slices.DeleteFunc(slices.Clone(p.keep), isOff)
+	foreign := slices.DeleteFunc(slices.Clone(running), func(d cloud.Droplet) bool {
+		m := pl.folder.machine(d.Name)
+		isUnconfirmed := m.Droplet == 0 && m.FirstKey != "" // the response to its create was lost
+		return m.Droplet == d.ID || isUnconfirmed
+	})
+	if len(foreign) == 0 {
+		return nil
+	}
+	return pl.explainForeignMachines(foreign, len(running))
+}
+
+// explainForeignMachines returns the error about those of the running load balancers that another workstation has created.
+func (pl *planner) explainForeignMachines(foreign []cloud.Droplet, running int) error {
+	list := strings.Join(names(foreign), ", ")
+	f := refused("another workstation began to set up "+list+", and only that one has the SSH host key; nothing was changed",
+		"run `doproxy launch --name "+pl.cluster+"` there to resume, or copy that workstation's directory of the cluster to "+pl.folder.path)
+	if len(foreign) < running { // otherwise they may have the only copies of the store
+		f.Fix = append(f.Fix, "if that is not possible, delete the droplet "+list+", and run this command again")
+	}
+	return f
 }
 
 // publishedMachine returns the record of a load balancer whose tags have its host key.

@@ -28,6 +28,8 @@ type launcher struct {
 	installed sync.Map // the names of the machines that this run has installed, with the warnings about their updates
 	wait      waiter
 	etcd      *etcdCluster // nil on Raft
+	keys      []string     // of new load balancers
+	fetching  sync.Mutex   // held while the program is fetched
 }
 
 // launch carries out a plan, and shows the outcome.
@@ -71,6 +73,9 @@ func (l *launcher) carryOut(ctx context.Context, p *plan) (*outcome, error) {
 	}
 	if l.stored != nil {
 		return l.carryOutManaged(ctx)
+	}
+	if err := l.preparePurchase(ctx, p); err != nil {
+		return nil, err
 	}
 	remotes := l.prepareMachines(ctx, p)
 	defer func() {
@@ -169,6 +174,20 @@ func (l *launcher) addLoginKey(ctx context.Context) error {
 	return err
 }
 
+// preparePurchase checks and fetches all that new load balancers need from the existing ones, so that a failure costs nothing.
+func (l *launcher) preparePurchase(ctx context.Context, p *plan) error {
+	if err := l.checkLogins(ctx, p); err != nil || len(p.create) == 0 {
+		return err
+	}
+	if err := l.fetchProgram(ctx); err != nil {
+		return err
+	}
+	return l.repeat(ctx, func() (err error) {
+		l.keys, err = l.listKeys(ctx)
+		return err
+	})
+}
+
 // remotes are the machines of a run.
 type remotes struct {
 	ready    []*provision.Remote // connected, in the order of names
@@ -221,7 +240,9 @@ func (l *launcher) prepareMachines(ctx context.Context, p *plan) *remotes {
 // prepareMachine creates a machine, unless it has an id, and connects to it. One that belongs to no cluster yet gets the program.
 func (l *launcher) prepareMachine(ctx context.Context, name string, id int64) (*provision.Remote, *pb.GetStatusResponse, error) {
 	if id == 0 {
-		d, err := l.account.createMachine(ctx, name, l.template)
+		t := l.template
+		t.SSHKeys = l.keys
+		d, err := l.account.createMachine(ctx, name, t)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -246,6 +267,10 @@ func (l *launcher) prepareMachine(ctx context.Context, name string, id int64) (*
 
 // install prepares a new machine for `doproxy setup`. It returns the connection to use, which is another one if an update needed a reboot.
 func (l *launcher) install(ctx context.Context, r *provision.Remote) (*provision.Remote, error) {
+	if err := l.fetchProgram(ctx); err != nil {
+		r.Close()
+		return nil, err
+	}
 	updates := provision.FullUpdates
 	if !l.isNew { // the site may be down
 		updates = provision.QuickUpdates

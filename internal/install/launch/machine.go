@@ -49,7 +49,7 @@ func (a *resources) requestMachine(ctx context.Context, name string, t inventory
 	if err != nil {
 		return d, err
 	}
-	order := provision.Order{Name: name, Template: t, UID: a.folder.read().UID, Host: host}
+	order := provision.Order{Name: name, Template: t, Host: host}
 	if err := a.folder.changeMachine(name, func(m *machineRecord) {
 		*m = machineRecord{Requested: time.Now(), FirstKey: host.Public}
 	}); err != nil {

@@ -73,18 +73,20 @@ func (l *launcher) writeSettings(ctx context.Context, member *provision.Remote, 
 // handOver makes a new or rebuilt cluster a managed one. It comes after the joins, so that launch and the leader never both create nodes.
 func (l *launcher) handOver(ctx context.Context, member *provision.Remote) error {
 	known, t := l.folder.read(), &l.template
+	isHandedOver := known.LoadBalancers == nil || known.IsManaged && !l.rebuilds
 	if l.hasEtcd { // the leader never takes over, and the setting only has the defaults of later runs
-		return l.writeSettings(ctx, member, &inventory.LoadBalancers{Count: known.Nodes, Size: t.Size, Image: t.Image, Disabled: true})
+		settings := &inventory.LoadBalancers{Count: known.Nodes, Size: t.Size, Image: t.Image, Disabled: true}
+		if !isHandedOver {
+			settings.SSHKeys = l.keysToStore()
+		}
+		return l.writeSettings(ctx, member, settings)
 	}
-	if known.LoadBalancers == nil || known.IsManaged && !l.rebuilds {
+	if isHandedOver {
 		return nil
 	}
 	settings := *known.LoadBalancers
 	settings.Count, settings.Region, settings.Size, settings.Image = known.Nodes, t.Region, t.Size, t.Image
-	hasNewUID := l.backup != nil && l.backup.UID != known.UID
-	if !known.IsDiscovered || len(known.SSHKeys) > 0 || hasNewUID { // otherwise it is a granted key, which the leader finds by the uid
-		settings.SSHKeys = slices.Compact(slices.Sorted(slices.Values(slices.Concat(settings.SSHKeys, t.SSHKeys))))
-	}
+	settings.SSHKeys = l.keysToStore()
 	err := l.writeSettings(ctx, member, &settings)
 	if isUnknownSetting(err) {
 		l.steps.Done("replacement", "manual: this version of doproxy does not replace lost load balancers")

@@ -51,6 +51,8 @@ type spec struct {
 	backup  *backup // nil unless a rebuild is to restore it
 	token   string  // DigitalOcean's
 	program *provision.Program
+	// programSource is the load balancer from which the program is fetched if that is nil.
+	programSource string
 
 	correction correction
 

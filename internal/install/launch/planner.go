@@ -20,6 +20,7 @@ import (
 type planner struct {
 	clients
 	*spec
+	probes []*probe // of the load balancers that should be running
 }
 
 // prepare joins what the flags, the file and the record say.
@@ -121,9 +122,11 @@ func (pl *planner) readToken(q *request) (string, error) {
 
 // confirmPlan makes the plan and shows it. Unless this is a dry run, it asks for confirmation and records the request.
 func (pl *planner) confirmPlan(ctx context.Context, q *request) (*plan, error) {
-	var err error
-	if pl.program, err = loadProgram(q.program); err != nil {
-		return nil, err
+	if q.program != "" {
+		var err error
+		if pl.program, err = loadProgram(q.program); err != nil {
+			return nil, err
+		}
 	}
 	if found, isOwn, err := pl.local.ownContext(ctx); err != nil {
 		return nil, err
@@ -133,6 +136,9 @@ func (pl *planner) confirmPlan(ctx context.Context, q *request) (*plan, error) {
 	p, err := pl.planLaunch(ctx, q)
 	if err != nil {
 		return nil, failure(err)
+	}
+	if err := pl.chooseProgram(p); err != nil {
+		return nil, err
 	}
 	if err := pl.planCorrection(ctx, q, p); err != nil {
 		return nil, failure(err)
@@ -260,8 +266,10 @@ func (pl *planner) begin(p *plan, q *request) error {
 	if err := pl.folder.create(); err != nil {
 		return err
 	}
+	keys := pl.clusterKeys()
 	return pl.folder.change(func(r *record) {
 		t := &pl.template
+		r.ClusterKeys = keys
 		r.Region, r.Size, r.Image, r.VPC, r.SSHKeys = t.Region, t.Size, t.Image, t.VPC, q.sshKeys
 		r.Nodes = cmp.Or(pl.nodes, len(p.keep)+len(p.create))
 		if pl.isNew {

@@ -1,7 +1,10 @@
 package launch
 
 import (
+	"context"
 	"os"
+	"path"
+	"slices"
 
 	"github.com/doproxy/doproxy/internal/install/bundle"
 	"github.com/doproxy/doproxy/internal/remote/provision"
@@ -29,4 +32,74 @@ func loadProgram(file string) (*provision.Program, error) {
 		return nil, misused(file+" is built for another processor, but droplets are "+bundle.Machine, fix)
 	}
 	return p, nil
+}
+
+// chooseProgram decides what new load balancers run without --program: the cluster's version or, if no node survives, this one.
+func (pl *planner) chooseProgram(p *plan) (err error) {
+	if pl.program != nil {
+		return nil
+	}
+	if pl.programSource = pl.findProgramSource(p); pl.programSource == "" {
+		pl.program, err = loadProgram("")
+	}
+	return err
+}
+
+// findProgramSource returns a load balancer that the plan keeps, or "". It prefers the leader, then a running agent, then a working login.
+func (pl *planner) findProgramSource(p *plan) string {
+	kept := slices.DeleteFunc(slices.Clone(pl.probes), func(m *probe) bool { return !slices.Contains(names(p.keep), m.name) })
+	if len(kept) == 0 {
+		return ""
+	}
+
+	leader := path.Base(pl.newestStatus().GetLeader())
+	rank := func(m *probe) int {
+		switch {
+		case m.err != nil:
+			return 3
+		case m.status == nil:
+			return 2
+		case m.name != leader:
+			return 1
+		}
+		return 0
+	}
+	return slices.MinFunc(kept, func(a, b *probe) int { return rank(a) - rank(b) }).name
+}
+
+// fetchProgram gets the cluster's program, unless the run already has one.
+func (l *launcher) fetchProgram(ctx context.Context) error {
+	l.fetching.Lock()
+	defer l.fetching.Unlock()
+	if l.program != nil {
+		return nil
+	}
+
+	const place = "program"
+	l.steps.Set(place, "copying doproxy from "+l.programSource)
+	var err error
+	if l.program, err = l.readProgram(ctx, l.programSource); err != nil {
+		l.steps.Failed(place, explain(err))
+		f := failure(err)
+		f.Fix = append(f.Fix, "to install another binary than that of "+l.programSource+", pass --program FILE")
+		return f
+	}
+	l.steps.Done(place, "the same doproxy as on "+l.programSource)
+	return nil
+}
+
+// readProgram returns the program of a load balancer. It is downloaded only if this workstation has another one.
+func (l *launcher) readProgram(ctx context.Context, name string) (*provision.Program, error) {
+	r, err := l.ssh.connectMachine(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+
+	if own, err := loadProgram(""); err == nil {
+		if isSame, err := r.HasProgram(ctx, own); err == nil && isSame {
+			return own, nil
+		}
+	}
+	return r.ReadProgram(ctx)
 }

@@ -31,6 +31,8 @@ type record struct {
 	Allow []netip.Prefix `json:"allow_addresses,omitempty"`
 	// SSHKeys are keys of the account that log in. Without any, the folder has a key of the cluster's own.
 	SSHKeys []string `json:"ssh_keys,omitempty"`
+	// ClusterKeys are the keys that the cluster named for new load balancers at the last run. They count if no node can be asked.
+	ClusterKeys []string `json:"cluster_keys,omitempty"`
 	// AdminFrom are the networks that launch's own firewall rules for SSH and the API admit; nil if that was never recorded.
 	AdminFrom []string `json:"admin_from,omitempty"`
 	// LoadBalancers is the setting that the cluster is to get or, with IsManaged, had at the last run. It is nil for older clusters.

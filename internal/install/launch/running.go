@@ -11,6 +11,7 @@ import (
 
 	"github.com/doproxy/doproxy/internal/remote/cloudaccess"
 	"github.com/doproxy/doproxy/internal/remote/provision"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
 const rebuiltFix = "if the droplet was rebuilt, delete it and run this command again: launch replaces it and keeps the site's address"
@@ -19,7 +20,9 @@ const rebuiltFix = "if the droplet was rebuilt, delete it and run this command a
 type probe struct {
 	name            string
 	err             error
-	hasOtherProgram bool // than --program
+	hasOtherProgram bool                  // than --program
+	status          *pb.GetStatusResponse // nil if its agent does not respond
+	authorized      []string              // the fingerprints of root's keys; read only if there is no status
 }
 
 // probeMachines connects concurrently to the load balancers that should be running.
@@ -38,6 +41,9 @@ func (pl *planner) probeMachines(ctx context.Context, q *request, p *plan) (all 
 				return
 			}
 			defer r.Close()
+			if result.status = statusOf(ctx, r); result.status == nil {
+				result.authorized, _ = r.ReadAuthorizedKeys(ctx) // another survivor or the record may have them
+			}
 			if q.program != "" {
 				isSame, err := r.HasProgram(ctx, pl.program)
 				result.hasOtherProgram = err == nil && !isSame
@@ -51,8 +57,13 @@ func (pl *planner) probeMachines(ctx context.Context, q *request, p *plan) (all 
 // checkRunning warns of flags that existing load balancers ignore, and rejects a launch that could never log in to them.
 func (pl *planner) checkRunning(ctx context.Context, q *request, p *plan, s *observed) error {
 	pl.warnOfCreateOnlyFlags(q, p)
-	var rebuilt, timedOut, denied, outdated []string
+	if err := pl.checkOwnMachines(p); err != nil {
+		return err
+	}
+
 	probes := pl.probeMachines(ctx, q, p)
+	pl.probes = probes
+	var rebuilt, timedOut, denied, outdated []string
 	for _, result := range probes {
 		switch {
 		case provision.IsHostKeyError(result.err):
@@ -74,9 +85,10 @@ func (pl *planner) checkRunning(ctx context.Context, q *request, p *plan, s *obs
 	case ctx.Err() != nil || len(probes) == 0:
 		return ctx.Err()
 	case len(denied) == len(probes):
-		return refused("the SSH key is rejected by "+strings.Join(denied, ", ")+"; nothing was changed",
-			"use the key that the cluster was launched with, or add this one to /root/.ssh/authorized_keys on each load balancer")
+		return pl.explainDenial(ctx, denied, "nothing was changed")
 	case p.firewall != nil && q.adminFrom != nil: // nothing may prevent the change that restores access
+	case len(denied) > 0 && pl.hasEtcd:
+		return pl.explainDenial(ctx, denied, "nothing was changed")
 	case len(rebuilt) > 0:
 		return refused("the SSH host key of "+strings.Join(rebuilt, ", ")+" has changed; nothing was changed", rebuiltFix)
 	case len(timedOut) == len(probes) && len(admins) > 0 && !slices.Contains(admins, anywhere[0]):
@@ -119,6 +131,10 @@ func (pl *planner) warnOfCreateOnlyFlags(q *request, p *plan) {
 		fix := "To replace them, one at a time: run `doproxy leave` on it, delete its droplet, and run launch again"
 		if pl.stored != nil {
 			fix = "To replace one, delete its droplet"
+		}
+		if pl.hasEtcd {
+			fix = "To replace them, one at a time: drain it, delete its droplet, and run launch again. " +
+				"See `doproxy help docs/etcd.md#replace-a-load-balancer`"
 		}
 		if flag == "--vpc" {
 			fix = "Load balancers in different VPCs reach each other only if the VPCs are peered"

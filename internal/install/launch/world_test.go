@@ -397,6 +397,11 @@ type fakeMachine struct {
 	sum              string // of its program
 	isMember         bool
 	index            int // of the last entry of its log
+
+	program        []byte
+	authorizedKeys string // only for reading
+	deniesLogins   bool
+	isSilent       bool // its sshd closes each connection
 }
 
 func newShell(w *world) *shell {
@@ -450,14 +455,18 @@ func (s *shell) serve(conn net.Conn, d *dosim.DropletView) {
 	}
 	s.mu.Lock()
 	signer, err := ssh.ParsePrivateKey([]byte(m.hostKey.Private))
+	deniesLogins, isSilent := m.deniesLogins, m.isSilent
 	s.mu.Unlock()
+	if isSilent {
+		return
+	}
 	if err != nil {
 		s.w.t.Errorf("%s: host key: %v", d.Name, err)
 		return
 	}
 	server := &ssh.ServerConfig{PublicKeyCallback: func(ssh.ConnMetadata, ssh.PublicKey) (*ssh.Permissions, error) {
-		if d.RootPasswordExpired {
-			return nil, errors.New("the droplet has no SSH key")
+		if d.RootPasswordExpired || deniesLogins {
+			return nil, errors.New("the droplet lacks the SSH key")
 		}
 		return &ssh.Permissions{}, nil
 	}}
@@ -537,6 +546,12 @@ func (s *shell) execute(m *fakeMachine, command string, in []byte) (string, erro
 		return "x86_64\n", nil
 	case strings.HasPrefix(command, "sha256sum"):
 		return m.sum + "  -\n", nil
+	case strings.HasSuffix(command, "cat '/usr/bin/doproxy'"):
+		return string(m.program), nil
+	case strings.HasSuffix(command, "authorized_keys'"):
+		return m.authorizedKeys, nil
+	case strings.HasSuffix(command, "get health"):
+		return "", nil
 	case strings.Contains(command, "ssh-keygen"):
 		key, err := provision.NewKeyPair()
 		m.nextKey = &key
@@ -549,6 +564,7 @@ func (s *shell) execute(m *fakeMachine, command string, in []byte) (string, erro
 	case strings.HasSuffix(command, "haproxy curl"):
 		return "", nil
 	case strings.HasPrefix(command, "set -e\nnew="):
+		m.program = in
 		sum := sha256.Sum256(in)
 		if m.sum = hex.EncodeToString(sum[:]); !strings.Contains(command, m.sum) {
 			return "", errors.New("the program did not arrive whole")
