@@ -80,7 +80,8 @@ func (p *planner) template(isRepair bool, old inventory.Machine) inventory.Templ
 	region := p.regionFor(old)
 	peer := p.peer(region)
 	t := inventory.Template{
-		Region: peer.Region, Size: peer.Size, VPC: peer.VPC, IPv6: peer.PublicIPv6.IsValid(), SSHKeys: provision.ConfiguredKeys(p.state.Settings),
+		Region: peer.Region, Size: peer.Size, VPC: peer.VPC, IPv6: peer.PublicIPv6.IsValid(),
+		SSHKeys: provision.ConfiguredKeys(p.state.Settings),
 		Tags: slices.DeleteFunc(slices.Clone(peer.Tags), func(tag string) bool {
 			return strings.HasPrefix(tag, provision.HostKeyTag(p.record.Cluster, ""))
 		}),

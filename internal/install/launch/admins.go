@@ -31,7 +31,9 @@ func (pl *planner) newestStatus() (newest *pb.GetStatusResponse) {
 
 // clusterKeys returns the keys that the cluster's settings name for new load balancers, from the best source that is left.
 func (pl *planner) clusterKeys() []string {
-	known, status := pl.folder.read(), pl.newestStatus()
+	known := pl.folder.read()
+	settings := pl.newestStatus().GetSettings()
+	isBeforeHandOver := known.LoadBalancers != nil && !known.IsManaged
 	var recorded []string
 	if known.LoadBalancers != nil {
 		recorded = known.LoadBalancers.SSHKeys
@@ -44,14 +46,14 @@ func (pl *planner) clusterKeys() []string {
 		return nil
 	case pl.backup != nil:
 		return provision.ConfiguredKeys(&pl.backup.settings)
-	case known.LoadBalancers != nil && !known.IsManaged && !known.IsRebuilding: // the first launch has not stored them yet
+	case isBeforeHandOver && !pl.rebuilds: // the first launch has not stored them yet
 		return recorded
-	case status.GetSettings() != nil && !pl.rebuilds:
-		return provision.ConfiguredKeys(new(api.SettingsFromProto(status.GetSettings())))
-	case len(known.ClusterKeys) > 0:
-		return known.ClusterKeys
+	case settings != nil && !pl.rebuilds:
+		return provision.ConfiguredKeys(new(api.SettingsFromProto(settings)))
 	case len(recorded) > 0:
 		return recorded
+	case len(known.ClusterKeys) > 0:
+		return known.ClusterKeys
 	}
 
 	var authorized []string
@@ -63,7 +65,8 @@ func (pl *planner) clusterKeys() []string {
 
 // listKeys returns the keys of new load balancers.
 func (l *launcher) listKeys(ctx context.Context) ([]string, error) {
-	known, own := l.folder.read(), l.template.SSHKeys
+	known := l.folder.read()
+	own := l.template.SSHKeys
 	others := known.ClusterKeys
 	if known.UID != "" {
 		var err error

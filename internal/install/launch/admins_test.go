@@ -174,6 +174,18 @@ func TestReplacementOmitsRevokedKeys(t *testing.T) {
 	w.checkKeys("doproxy-lb-2", "by ID", grantedKey("second"))
 }
 
+func TestRebuildTakesTheKeysOfTheBackup(t *testing.T) {
+	w, _ := withSecondAdmin(t)
+	revoked := w.addKey(grantedKey("revoked"))
+	backup := w.file(fmt.Sprintf("defaults: {ssh_keys: [%q, %q]}\nbackup: {uid: %s}", w.key(firstKey).Fingerprint, revoked, testUID))
+	w.call(http.MethodDelete, "account/keys/"+revoked, nil)
+	w.deleteNamed("doproxy-lb-1", "doproxy-lb-2", "doproxy-lb-3")
+
+	w.failAt("before doproxy-lb-1: umask") // the fake cluster cannot restore a backup
+	w.run(t.Context(), "--yes", "--backup", backup, w.file(""))
+	w.checkKeys("doproxy-lb-1", firstKey, grantedKey("second"))
+}
+
 func TestFirstLoadBalancersGetTheKeysOfTheFile(t *testing.T) {
 	w := newWorld(t, dosim.Options{})
 	w.must("--region", "nyc3", "--yes", w.file(fmt.Sprintf("load_balancers: {count: 1, ssh_keys: [%q]}", w.addKey("team"))))
@@ -209,7 +221,7 @@ func TestEtcdTriesEveryLoginBeforeThePurchase(t *testing.T) {
 	}
 	w.refuses(cli.ExitRefused, []string{"--yes", "--admin-from", "198.51.100.7"}, "rejected by doproxy-lb-2;")
 
-	w.editMachine("doproxy-lb-2", func(m *fakeMachine) { m.deniesLogins, m.isSilent = false, true })
+	w.editMachine("doproxy-lb-2", func(m *fakeMachine) { m.isSilent = true })
 	before := w.account()["droplets"]
 	_, errs, _ := w.run(t.Context(), "--yes")
 	if diff := cmp.Diff(before, w.account()["droplets"]); diff != "" {

@@ -87,7 +87,7 @@ automatically, but replaces a lost load balancer only when you run this command 
 	f.StringSliceVar(&q.sshKeys, "ssh-key", nil, "ID or fingerprint of an SSH `KEY` that is in the account and in your ssh-agent (default: "+
 		"generate one for the cluster); repeatable")
 	f.StringVar(&q.tokenFile, "token-file", "", "`FILE` with the DigitalOcean token (default $"+tokenName+")")
-	f.StringVar(&q.program, "program", "", "`FILE` with the doproxy binary for the load balancers (default: the cluster's version, or else this one)")
+	f.StringVar(&q.program, "program", "", "`FILE` with the doproxy binary for new load balancers (default: the cluster's, or this one)")
 	f.StringVar(&q.backup, "backup", "", "backup `FILE` or bucket URL to restore if all load balancers are deleted or powered off")
 	f.StringVar(&q.recoveryKey, "recovery-key", "", "`FILE` with the key of the backups in the bucket")
 	f.BoolVar(&q.isDryRun, "dry-run", false, "show the plan and its cost without changing anything")

@@ -39,7 +39,8 @@ func (pl *planner) chooseProgram(p *plan) (err error) {
 	if pl.program != nil {
 		return nil
 	}
-	if pl.programSource = pl.findProgramSource(p); pl.programSource == "" {
+	pl.programSource = pl.findProgramSource(p)
+	if pl.programSource == "" {
 		pl.program, err = loadProgram("")
 	}
 	return err
@@ -77,13 +78,14 @@ func (l *launcher) fetchProgram(ctx context.Context) error {
 
 	const place = "program"
 	l.steps.Set(place, "copying doproxy from "+l.programSource)
-	var err error
-	if l.program, err = l.readProgram(ctx, l.programSource); err != nil {
+	program, err := l.readProgram(ctx, l.programSource)
+	if err != nil {
 		l.steps.Failed(place, explain(err))
 		f := failure(err)
 		f.Fix = append(f.Fix, "to install another binary than that of "+l.programSource+", pass --program FILE")
 		return f
 	}
+	l.program = program
 	l.steps.Done(place, "the same doproxy as on "+l.programSource)
 	return nil
 }

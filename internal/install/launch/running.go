@@ -41,7 +41,8 @@ func (pl *planner) probeMachines(ctx context.Context, q *request, p *plan) (all 
 				return
 			}
 			defer r.Close()
-			if result.status = statusOf(ctx, r); result.status == nil {
+			result.status = statusOf(ctx, r)
+			if result.status == nil {
 				result.authorized, _ = r.ReadAuthorizedKeys(ctx) // another survivor or the record may have them
 			}
 			if q.program != "" {
