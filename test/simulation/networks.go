@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/ingress"
+	"github.com/doproxy/doproxy/internal/model/eligibility"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/test/agenttest"
 )
@@ -242,6 +243,10 @@ func (n *networks) checkDiagnosis(state *inventory.State) {
 		return
 	}
 	for _, c := range state.Report.Conditions {
+		if eligibility.IsStaleDiagnosis(state, c) { // neither the status nor a page has it
+			n.w.reached[StaleDiagnosis] = true
+			continue
+		}
 		node := n.w.Node(c.Node)
 		if c.Type == ingress.EventNoInternet && node != nil && n.noInternet[node].until.IsZero() && !n.mayLookCutOff(node) {
 			n.w.failf("%s has its public network, and is reported: %s", c.Node, c.Message)

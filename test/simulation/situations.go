@@ -34,6 +34,7 @@ const (
 	CanaryPassed          Situation = "a canary passes its analysis"
 	DeployWhileWaking     Situation = "a deploy begins while a pool has only booting droplets"
 	DeployAfterRestore    Situation = "a deploy begins before a restored pool has recovered"
+	StaleDiagnosis        Situation = "a leader begins with a report of a network fault that has ended"
 )
 
 // noteSituations records the situations that no check has to model. w.mu is held.

@@ -3,6 +3,7 @@ package eligibility
 import (
 	"slices"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -57,6 +58,25 @@ func IsPublicAddressClosed(s *inventory.State, name string) bool {
 // IsPublicAddressOpen reports whether some peer connects to a node's public address.
 func IsPublicAddressOpen(s *inventory.State, name string) bool {
 	return checkPublicAddress(s, name) == passes
+}
+
+// IsStaleDiagnosis reports whether a condition of the leader's report is an earlier term's finding about a node's network, which the nodes'
+// reports no longer support. A new leader takes some seconds to replace that report, which may predate an outage or a restore of the store.
+func IsStaleDiagnosis(s *inventory.State, c inventory.Condition) bool {
+	if s.Report == nil || s.Report.Mod >= s.Leader.Created {
+		return false
+	}
+
+	n := s.Nodes.Get(c.Node)
+	switch c.Type {
+	case condition.NodeNoInternet:
+		return n == nil || checkInternet(s, n) != fails
+	case condition.NodeNoAPI:
+		return n == nil || checkAPI(s, n) != fails
+	case condition.NodeUnreachable:
+		return !IsPublicAddressClosed(s, c.Node)
+	}
+	return false
 }
 
 // Successors returns the nodes to which a leader hands over, best first. There are none unless DigitalOcean's API responds to them and not

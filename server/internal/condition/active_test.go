@@ -46,6 +46,38 @@ func TestStandingConditions(t *testing.T) {
 	check("store.unreachable ")
 }
 
+// TestDiagnosisOfEarlierTerm: what a leader found before an outage of the store counts only while the nodes still find it.
+func TestDiagnosisOfEarlierTerm(t *testing.T) {
+	const earlierTerm, term = 10, 20
+	for name, test := range map[string]struct {
+		written    inventory.Revision
+		isRepaired bool
+		want       int
+	}{
+		"the fault has ended":      {earlierTerm, true, 0},
+		"the fault lasts":          {earlierTerm, false, 3},
+		"this leader has reported": {term + 1, true, 3},
+	} {
+		own := inventory.Uplink{API: inventory.APISilent, IsIdle: true}
+		if test.isRepaired {
+			own = inventory.Uplink{API: inventory.APIResponds}
+		}
+		witness := inventory.Uplink{API: inventory.APIResponds, Peers: map[string]bool{"lb-2": test.isRepaired}}
+		st := &inventory.State{
+			Leader: inventory.Leader{Name: "lb-1", Created: term},
+			Nodes:  inventory.MapOf(map[string]*inventory.Node{"lb-1": {Name: "lb-1", Uplink: witness}, "lb-2": {Name: "lb-2", Uplink: own}}),
+			Report: &inventory.Report{Node: "lb-1", Mod: test.written},
+		}
+		for _, kind := range []inventory.EventType{"node.no_internet", "node.no_api", "node.unreachable"} {
+			st.Report.Conditions = append(st.Report.Conditions, inventory.Condition{Type: kind, Node: "lb-2"})
+		}
+
+		if got := Reported(st); len(got) != test.want {
+			t.Errorf("%s: got the conditions %v, want %d", name, got, test.want)
+		}
+	}
+}
+
 // TestStoreAccessError: only a store that may be down leads to disaster recovery.
 func TestStoreAccessError(t *testing.T) {
 	denied := &storeaccess.Error{Err: errors.New("permission denied"), Fix: "grant the permission"}

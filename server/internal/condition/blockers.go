@@ -7,6 +7,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/model/eligibility"
 	"github.com/doproxy/doproxy/internal/model/launchedetcd"
 	"github.com/doproxy/doproxy/internal/model/nocloud"
 	"github.com/doproxy/doproxy/internal/model/release"
@@ -107,7 +108,7 @@ func reportedOf(st *inventory.State, isSelected func(pool string) bool) (out []i
 		return nil
 	}
 	for _, c := range st.Report.Conditions {
-		if isSelected(c.Pool) && !isStaleStall(st, c) && !isStaleRelease(st, c) {
+		if isSelected(c.Pool) && !isStale(st, c) {
 			out = append(out, c)
 		}
 	}
@@ -127,6 +128,11 @@ func FindReported(st *inventory.State, pool string, t inventory.EventType) *inve
 // ReportedFor returns the leader's conditions for a pool.
 func ReportedFor(st *inventory.State, pool string) []inventory.Condition {
 	return reportedOf(st, func(name string) bool { return name == pool })
+}
+
+// isStale reports whether the inventory has overtaken a condition of the leader's report.
+func isStale(st *inventory.State, c inventory.Condition) bool {
+	return isStaleStall(st, c) || isStaleRelease(st, c) || eligibility.IsStaleDiagnosis(st, c)
 }
 
 // isStaleStall reports whether c is the stall of a rollout that has since ended or progressed.
