@@ -4,6 +4,9 @@ package inventory
 type Uplink struct {
 	// Peers says, by name, whether this node can connect to the public address of each other one. A refused connection counts.
 	Peers map[string]bool `json:"peers,omitempty"`
+	// Restarting says, by name, whether this node can connect to the HAProxy of each other one whose restart was requested in the last 30
+	// seconds. A refused connection does not count.
+	Restarting map[string]bool `json:"restarting,omitempty"`
 	// API is set only while some node doubts that it reaches DigitalOcean's API.
 	API APIReach `json:"api,omitempty"`
 	// IsIdle means that no request has arrived from outside for some seconds. It is set only while the API does not respond.

@@ -103,6 +103,7 @@ type facts struct {
 	failingDroplets  []string
 	poolErrors       map[string]inventory.ErrorRate
 	uplink           inventory.Uplink
+	restartingPeers  map[string]bool
 	// certificates is nil until HAProxy has tried those of the cluster.
 	certificates *certificateReport
 	isLeaving    bool // HAProxy is about to stop
@@ -143,9 +144,14 @@ func (r *Reporter) SetPoolErrors(rates map[string]inventory.ErrorRate) {
 	r.set(func(f *facts) { f.poolErrors = rates })
 }
 
-// SetUplink replaces inventory.Node.Uplink.
+// SetUplink replaces inventory.Node.Uplink, apart from its Restarting.
 func (r *Reporter) SetUplink(u inventory.Uplink) {
 	r.set(func(f *facts) { f.uplink = u })
+}
+
+// SetRestartingPeers replaces inventory.Uplink.Restarting.
+func (r *Reporter) SetRestartingPeers(connects map[string]bool) {
+	r.set(func(f *facts) { f.restartingPeers = connects })
 }
 
 // SetFailingDroplets replaces inventory.Node.FailingDroplets.
@@ -280,7 +286,7 @@ func (r *Reporter) reportOnLease(ctx context.Context, succeeded func()) error {
 				return err
 			}
 			succeeded()
-			last = writtenReport{op.Value, time.Now(), facts.status.State, facts.isLeaving}
+			last = writtenReport{op.Value, time.Now(), facts.status.State, facts.isLeaving, facts.restartingPeers}
 		}
 		if r.awaitChange(ctx, wake, reported) != nil || r.awaitNextReport(ctx, last) != nil {
 			return context.Cause(ctx)
@@ -290,10 +296,17 @@ func (r *Reporter) reportOnLease(ctx context.Context, succeeded func()) error {
 
 // writtenReport is a report that the store has.
 type writtenReport struct {
-	value     []byte
-	at        time.Time
-	haproxy   haproxy.State
-	isLeaving bool
+	value           []byte
+	at              time.Time
+	haproxy         haproxy.State
+	isLeaving       bool
+	restartingPeers map[string]bool
+}
+
+// lacksUrgentFacts reports whether something has changed on which addresses depend.
+func (w writtenReport) lacksUrgentFacts(f facts) bool {
+	hasOwnChange := f.status.State != w.haproxy || f.isLeaving != w.isLeaving
+	return hasOwnChange || !maps.Equal(f.restartingPeers, w.restartingPeers)
 }
 
 // awaitChange waits until there may be more to report. Most that wakes it are the reports of other nodes.
@@ -312,14 +325,14 @@ func (r *Reporter) awaitChange(ctx context.Context, wake <-chan struct{}, report
 }
 
 // awaitNextReport waits until all nodes have had the time to write a report as large as the last one, and then for the next tick. That
-// HAProxy has failed or is about to stop waits for neither: addresses depend on it.
+// a HAProxy has failed or is about to stop waits for neither: addresses depend on it.
 func (r *Reporter) awaitNextReport(ctx context.Context, last writtenReport) error {
 	size := len(last.value) * r.o.Mirror.State().Nodes.Len()
 	due := last.at.Add(min(time.Duration(size)*time.Second/reportRate, maxReportInterval))
 	tick := time.NewTimer(inventory.UntilTick(inventory.WriteTick))
 	defer tick.Stop()
 	for {
-		if f := r.current(); f.status.State != last.haproxy || f.isLeaving != last.isLeaving {
+		if last.lacksUrgentFacts(r.current()) {
 			return timing.Sleep(ctx, urgentDelay)
 		}
 		select {
@@ -382,6 +395,7 @@ func (r *Reporter) report(state *inventory.State, f *facts, droplets *dropletRep
 		droplets.seen = seen
 	}
 	n.Seen, n.InterfaceIPs = droplets.seen, droplets.binds.addresses
+	n.Uplink.Restarting = f.restartingPeers
 	n.RedirectedChecks = droplets.redirects.update(state, f.sample)
 	if status.RejectedItems != "" {
 		n.RejectedItems, n.OthersApplied = strings.Fields(status.RejectedItems), inventory.Revision(status.OthersApplied)

@@ -306,6 +306,7 @@ func (a *agent) parts() ([]part, error) {
 		{"peers", a.servePeers},
 		{"watchdog", a.newWatchdog(n.haproxy).Run},
 		{"uplink", a.watchUplink},
+		{"restarting peers", a.newRestartWatch(n).Run},
 		{"incidents", a.newLedger().Run},
 		{"journal", a.journal.Run},
 		{"revocations", a.keepRevocations},

@@ -31,6 +31,10 @@ func (a *agent) newUplink(n *nodeParts) *uplink.Monitor {
 	})
 }
 
+func (a *agent) newRestartWatch(n *nodeParts) *uplink.RestartWatch {
+	return &uplink.RestartWatch{Node: a.cfg.Node, Mirror: a.mirror, Dial: a.o.DialPublic, Report: n.reporter.SetRestartingPeers}
+}
+
 // watchUplink probes the public network. A node without DigitalOcean has no API to test, and moves no address.
 func (a *agent) watchUplink(ctx context.Context) error {
 	if a.cfg.NoCloud {

@@ -15,6 +15,8 @@ type driver struct {
 	haproxy  *HAProxy
 	onStatus func(haproxy.Status)
 	onSample func(haproxy.Sample)
+	// startDelay is how long the status stays haproxy.Starting.
+	startDelay time.Duration
 
 	mu       sync.Mutex
 	wanted   haproxy.Config
@@ -44,6 +46,13 @@ func newDriver(h *HAProxy, onStatus func(haproxy.Status), onSample func(haproxy.
 
 // Run applies what is wanted and takes samples until ctx ends.
 func (d *driver) Run(ctx context.Context) error {
+	if d.startDelay > 0 {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(d.startDelay):
+		}
+	}
 	for {
 		d.followState()
 		interval := sampleInterval

@@ -191,6 +191,7 @@ func (n *Node) runAgent(ctx context.Context, b Binary, store *inventorytest.Memo
 		IsShuttingDown: func(context.Context) bool { return n.isShuttingDown.Load() },
 		HAProxy: func(onStatus func(haproxy.Status), onSample func(haproxy.Sample)) (agent.HAProxy, error) {
 			d := newDriver(n.HAProxy, onStatus, onSample)
+			d.startDelay = n.startDelays().HAProxy
 			if c.options.Launched {
 				d.status.Binds = "0.0.0.0:80"
 			}

@@ -32,6 +32,26 @@ type supervisor struct {
 	installed, running Binary
 	store              *inventorytest.Memory
 	stop               context.CancelFunc // of the running agent
+	delays             StartDelays
+}
+
+// StartDelays model a busy machine.
+type StartDelays struct {
+	// Agent is how much later the supervisor restarts an agent, and HAProxy how long an agent then takes to connect to HAProxy.
+	Agent, HAProxy time.Duration
+}
+
+// SetStartDelays slows down the next starts of the agent. Any goroutine may call it.
+func (n *Node) SetStartDelays(d StartDelays) {
+	n.supervisor.mu.Lock()
+	defer n.supervisor.mu.Unlock()
+	n.supervisor.delays = d
+}
+
+func (n *Node) startDelays() StartDelays {
+	n.supervisor.mu.Lock()
+	defer n.supervisor.mu.Unlock()
+	return n.supervisor.delays
 }
 
 // Install replaces the binary from which the agent starts next.
@@ -80,7 +100,7 @@ func (n *Node) supervise(ctx context.Context, store *inventorytest.Memory, start
 		started()
 		select {
 		case <-ctx.Done():
-		case <-time.After(restartDelay):
+		case <-time.After(restartDelay + n.startDelays().Agent):
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/doproxy/doproxy/client"
 	"github.com/doproxy/doproxy/cloud/dosim"
+	"github.com/doproxy/doproxy/internal/cli/clierr"
 	"github.com/doproxy/doproxy/internal/testutil/need"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -163,9 +164,15 @@ func (c *cluster) writeFile(path, text string) {
 
 func (n *node) socket() string { return "unix://" + n.dir + "/api.sock" }
 
-// startAgent starts a node's agent, which starts its HAProxy. Nothing restarts an agent that exits, so that fails the row.
+// supervisor is a script that runs an agent again after a requested restart, once the node's holdFile is gone.
+const supervisor = `while DOPROXY_SUPERVISOR=sh %s agent --config %s/doproxy.yml; [ $? = %d ]; do while [ -e %s ]; do sleep 0.2; done; done`
+
+func (n *node) holdFile() string { return filepath.Join(n.dir, "hold") }
+
+// startAgent starts a node's agent, which starts its HAProxy. Nothing restarts an agent that exits unasked, so that fails the row.
 func (c *cluster) startAgent(n *node) {
-	c.network.spawn(fmt.Sprintf("ip netns exec %s %s agent --config %s/doproxy.yml", n.Name, program(c.t), n.dir), n.dir+".log")
+	script := fmt.Sprintf(supervisor, program(c.t), n.dir, clierr.ExitRestart, n.holdFile())
+	c.network.spawn(fmt.Sprintf("ip netns exec %s sh -c '%s'", n.Name, script), n.dir+".log")
 }
 
 // signal sends a signal to the processes in a node's namespace whose name matches a shell pattern.

@@ -48,6 +48,16 @@ var matrix = []row{
 	{fault: powerLoss, on: holder, store: localEtcd, address: moves, record: removed, leadership: stays, must: silent},
 	{fault: powerLoss, on: both, store: localEtcd, address: moves, record: removed, leadership: moves, must: silent},
 
+	{fault: slowRestart, on: holder, address: stays, record: kept, leadership: stays, clients: unaffected},
+	{fault: slowRestart, on: both, address: stays, record: kept, leadership: moves, clients: unaffected},
+	{fault: slowRestart, on: holder, store: localEtcd, address: stays, record: kept, leadership: stays, clients: unaffected},
+
+	// A node that is restarting pages only after two minutes.
+	{fault: restartPowerLoss, on: holder, address: moves, record: removed, leadership: stays, may: silent},
+	{fault: restartPowerLoss, on: both, address: moves, record: removed, leadership: moves, may: silent},
+	{fault: restartHAProxyCrash, on: holder, address: moves, record: removed, leadership: stays, may: silent},
+	{fault: restartHAProxyCrash, on: both, address: moves, record: removed, leadership: moves, may: silent},
+
 	{fault: busyPool, on: holder, address: moves, record: removed, leadership: stays, must: cutOff, may: pages{"pool.errors"}},
 
 	{fault: idlePoolFlaps, on: holder, address: stays, record: kept, leadership: stays, clients: unaffected, may: cutOff},

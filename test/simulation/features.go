@@ -35,6 +35,7 @@ var features = []feature{
 	{"outages", 6, startOutages},
 	{"ageing", 6, startAgeing},
 	{"networks", 3, startNetworks},
+	{"restarts", 5, startRestarts},
 	{"kept", 0, startKeptChecks},
 	{"purchases", 0, startPurchaseBound},
 	{"calls", 0, startCallBound},

@@ -35,6 +35,8 @@ const (
 	DeployWhileWaking     Situation = "a deploy begins while a pool has only booting droplets"
 	DeployAfterRestore    Situation = "a deploy begins before a restored pool has recovered"
 	StaleDiagnosis        Situation = "a leader begins with a report of a network fault that has ended"
+	SlowRestart           Situation = "the holder keeps the reserved IP through a slow restart"
+	DeathDuringRestart    Situation = "the holder dies during its restart and loses the reserved IP"
 )
 
 // noteSituations records the situations that no check has to model. w.mu is held.

@@ -1,5 +1,5 @@
 // Package uplink runs on every node, and collects the evidence by which internal/model/eligibility finds a node that is cut off from the
-// internet, or a leader that cannot call DigitalOcean. It decides nothing.
+// internet, a leader that cannot call DigitalOcean, or a HAProxy that serves while its agent restarts. It decides nothing.
 //
 // Nodes connect to each other's public addresses all the time. They test DigitalOcean's API only while one of them has a doubt.
 package uplink

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/netip"
 	"net/url"
 	"sync"
 	"syscall"
@@ -13,7 +14,7 @@ import (
 
 // probePeers returns inventory.Uplink.Peers. It is nil if the cluster has no traffic that it could move.
 func (m *Monitor) probePeers(ctx context.Context, s *inventory.State) map[string]bool {
-	if s.Settings == nil || len(s.Settings.Ingress.ReservedIPs)+len(s.Settings.Ingress.DNS) == 0 {
+	if !hasMovableTraffic(s) {
 		return nil
 	}
 
@@ -21,7 +22,7 @@ func (m *Monitor) probePeers(ctx context.Context, s *inventory.State) map[string
 	var probes sync.WaitGroup
 	connects := map[string]bool{}
 	for _, peer := range s.SortedNodes() {
-		address := publicAddress(peer)
+		address := frontendAddress(peer, peer.PublicIPv4)
 		if address == "" || peer.Name == m.o.Node {
 			continue
 		}
@@ -36,6 +37,10 @@ func (m *Monitor) probePeers(ctx context.Context, s *inventory.State) map[string
 	return connects
 }
 
+func hasMovableTraffic(s *inventory.State) bool {
+	return s.Settings != nil && len(s.Settings.Ingress.ReservedIPs)+len(s.Settings.Ingress.DNS) > 0
+}
+
 // connects reports whether the machine at an address responds. A refused connection is a response.
 func (m *Monitor) connects(ctx context.Context, address string) bool {
 	conn, err := m.o.Dial(ctx, "tcp", address)
@@ -46,15 +51,15 @@ func (m *Monitor) connects(ctx context.Context, address string) bool {
 	return true
 }
 
-// publicAddress returns a node's public IPv4 address with the port of its first HTTP frontend, or "". A firewall leaves that port open for
+// frontendAddress returns one of a node's addresses with the port of its first HTTP frontend, or "". A firewall leaves that port open for
 // clients, and HAProxy passes an empty connection to no server there.
-func publicAddress(n *inventory.Node) string {
-	if !n.PublicIPv4.IsValid() || len(n.HTTP) == 0 {
+func frontendAddress(n *inventory.Node, host netip.Addr) string {
+	if !host.IsValid() || len(n.HTTP) == 0 {
 		return ""
 	}
 	frontend, err := url.Parse(n.HTTP[0])
 	if err != nil || frontend.Port() == "" {
 		return ""
 	}
-	return net.JoinHostPort(n.PublicIPv4.String(), frontend.Port())
+	return net.JoinHostPort(host.String(), frontend.Port())
 }

@@ -3,7 +3,7 @@
 //
 // A node fails for one of four causes:
 //
-//   - Its agent or HAProxy has stopped (node.go).
+//   - Its agent or HAProxy has stopped (node.go), unless that is a requested restart during which HAProxy accepts connections (restart.go).
 //   - It is cut off from the internet (uplink.go).
 //   - Its HAProxy lags behind the inventory's servers (lag.go).
 //   - Another node has served clients better for some time (checks.go and compare.go).

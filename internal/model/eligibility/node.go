@@ -21,6 +21,7 @@ type node struct {
 	stopped         string
 	stoppedDeadline time.Time
 	wasReporting    bool
+	restart         restart
 
 	lag         lag
 	lagDeadline time.Time
@@ -97,7 +98,7 @@ func (n *node) runChecks(o observation) {
 func (n *node) checkRunning(o observation, report *inventory.Node) {
 	n.stopped = stoppedReason(n.name, report)
 	switch {
-	case n.stopped == "":
+	case n.stopped == "", n.restart.isExcused:
 		n.stoppedDeadline = time.Time{}
 	case report == nil && n.wasReporting: // its lease has already taken long enough to expire
 		n.stoppedDeadline = timing.Sooner(n.stoppedDeadline, o.now)
@@ -124,6 +125,9 @@ func (n *node) checkUplink(o observation, report *inventory.Node) {
 
 func (n *node) checkLag(o observation) {
 	report := o.state.Nodes.Get(n.name)
+	if n.restart.isExcused { // its agent has not asked HAProxy for its servers yet
+		report = nil
+	}
 	next, hasCaughtUp := n.lag.observe(report, o.latest, o.now)
 	n.lag = next
 	n.lagLimit = o.staleAfter
@@ -236,6 +240,9 @@ func (n *node) nextChange(now time.Time) (next time.Time) {
 	times := []time.Time{n.stoppedDeadline, n.lagDeadline, n.lag.joinedAt.Add(n.lagLimit), n.closedAt, n.comparison.outrankedAt}
 	if !n.hasFailed(now) {
 		times = append(times, n.settledAt)
+	}
+	if n.restart.isExcused {
+		times = append(times, n.restart.probesDue)
 	}
 	times = slices.AppendSeq(times, maps.Values(n.deficits))
 	for _, t := range times {

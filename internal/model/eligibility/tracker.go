@@ -62,6 +62,7 @@ func (t *Tracker) Observe(s *inventory.State, now time.Time) {
 	hadFailed := map[string]bool{}
 	for name, n := range t.nodes {
 		hadFailed[name] = n.hasFailed(now)
+		n.restart = n.restart.updated(o, name)
 		n.checkLag(o)
 	}
 	t.runChecks(o)
