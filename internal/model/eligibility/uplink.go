@@ -60,8 +60,9 @@ func IsPublicAddressOpen(s *inventory.State, name string) bool {
 	return checkPublicAddress(s, name) == passes
 }
 
-// IsStaleDiagnosis reports whether a condition of the leader's report is an earlier term's finding about a node's network, which the nodes'
-// reports no longer support. A new leader takes some seconds to replace that report, which may predate an outage or a restore of the store.
+// IsStaleDiagnosis reports whether a condition of the leader's report is an earlier term's finding that a node lacks the internet or the
+// API, which the nodes' reports no longer support. A new leader takes some seconds to replace that report, which may predate an outage or a
+// restore of the store.
 func IsStaleDiagnosis(s *inventory.State, c inventory.Condition) bool {
 	if s.Report == nil || s.Report.Mod >= s.Leader.Created {
 		return false
@@ -73,8 +74,6 @@ func IsStaleDiagnosis(s *inventory.State, c inventory.Condition) bool {
 		return n == nil || checkInternet(s, n) != fails
 	case condition.NodeNoAPI:
 		return n == nil || checkAPI(s, n) != fails
-	case condition.NodeUnreachable:
-		return !IsPublicAddressClosed(s, c.Node)
 	}
 	return false
 }

@@ -55,8 +55,8 @@ func TestDiagnosisOfEarlierTerm(t *testing.T) {
 		want       int
 	}{
 		"the fault has ended":      {earlierTerm, true, 0},
-		"the fault lasts":          {earlierTerm, false, 3},
-		"this leader has reported": {term + 1, true, 3},
+		"the fault lasts":          {earlierTerm, false, 2},
+		"this leader has reported": {term + 1, true, 2},
 	} {
 		own := inventory.Uplink{API: inventory.APISilent, IsIdle: true}
 		if test.isRepaired {
@@ -68,7 +68,7 @@ func TestDiagnosisOfEarlierTerm(t *testing.T) {
 			Nodes:  inventory.MapOf(map[string]*inventory.Node{"lb-1": {Name: "lb-1", Uplink: witness}, "lb-2": {Name: "lb-2", Uplink: own}}),
 			Report: &inventory.Report{Node: "lb-1", Mod: test.written},
 		}
-		for _, kind := range []inventory.EventType{"node.no_internet", "node.no_api", "node.unreachable"} {
+		for _, kind := range []inventory.EventType{"node.no_internet", "node.no_api"} {
 			st.Report.Conditions = append(st.Report.Conditions, inventory.Condition{Type: kind, Node: "lb-2"})
 		}
 
