@@ -59,14 +59,18 @@ func TestLaunchedEtcdHasNameAndCost(t *testing.T) {
 				if got := status.GetLaunchName(); got != launchedAs {
 					t.Errorf("got the launch name %q, want %q", got, launchedAs)
 				}
-				got := ""
-				if status.LoadBalancersCostHourlyMicros != nil {
-					got = view.Monthly(status.GetLoadBalancersCostHourlyMicros())
-				}
-				if got != want {
+				if got := monthlyBalancerCost(&status); got != want {
 					t.Errorf("got %q a month for the load balancers, want %q", got, want)
 				}
 			})
 		})
 	}
+}
+
+// monthlyBalancerCost returns "" if the status has no price for the load balancers.
+func monthlyBalancerCost(status *pb.GetStatusResponse) string {
+	if status.LoadBalancersCostHourlyMicros == nil {
+		return ""
+	}
+	return view.Monthly(status.GetLoadBalancersCostHourlyMicros())
 }

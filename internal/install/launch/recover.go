@@ -202,17 +202,21 @@ func (rec *recovery) restoreStore(ctx context.Context, p *plan) error {
 	}
 	const place = "recovery"
 	rec.steps.Set(place, "finding the latest copy of the store")
-	recoverFrom := rec.recoverStore
-	if rec.hasEtcd {
-		recoverFrom = rec.recoverEtcd
-	}
-	name, err := recoverFrom(ctx, p)
+	name, err := rec.recoverQuorum(ctx, p)
 	if err != nil {
 		rec.steps.Failed(place, explain(err))
 		return fmt.Errorf("recovering the store: %w", err)
 	}
 	rec.steps.Done(place, "the store continues from "+name)
 	return nil
+}
+
+// recoverQuorum returns the name of the load balancer from which the store continues.
+func (rec *recovery) recoverQuorum(ctx context.Context, p *plan) (string, error) {
+	if rec.hasEtcd {
+		return rec.recoverEtcd(ctx, p)
+	}
+	return rec.recoverStore(ctx, p.recoverFrom, p.lost)
 }
 
 // recheckStore checks the store after a change, and before anything is bought. A recovery needs a plan that shows it.
@@ -232,8 +236,7 @@ func whileStopped(command string) string {
 }
 
 // recoverStore makes the survivor with the latest log the only member of the store, and returns its name. The others join again later.
-func (rec *recovery) recoverStore(ctx context.Context, p *plan) (string, error) {
-	survivors, lost := p.recoverFrom, p.lost
+func (rec *recovery) recoverStore(ctx context.Context, survivors []string, lost []cloud.Droplet) (string, error) {
 	var (
 		best *provision.Remote
 		log  cli.Recovery
