@@ -78,7 +78,7 @@ func (pl *planner) warnOfMaxAge() {
 		return
 	}
 	if settings.MaxAge != nil && *settings.MaxAge > 0 {
-		pl.console.Warnf("load_balancers.max_age has no effect on etcd, where only launch replaces load balancers: remove the key, "+
+		pl.console.Warnf("load_balancers.max_age has no effect on etcd, where only launch replaces load balancers: remove the key, " +
 			"and see `doproxy help docs/etcd.md#replace-a-load-balancer`")
 	}
 }

@@ -105,7 +105,7 @@ func (c Cluster) planMembers(voting machines) Plan {
 	lost := slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return voting.has(m) || c.isForeign(m) })
 	// Those without a machine go first. A member that has lost its data directory may still be running, and needed for the quorum.
 	gone := slices.DeleteFunc(slices.Clone(lost), all.has)
-	lost = append(gone, slices.DeleteFunc(lost, func(m Member) bool { return !all.has(m) })...)
+	lost = slices.Concat(gone, slices.DeleteFunc(lost, func(m Member) bool { return !all.has(m) }))
 	return Plan{Action: Reconcile, Via: voting[0].Name, Remove: lost, Machines: joining.names()}
 }
 
