@@ -44,9 +44,11 @@ func TestLaunchedEtcdGrowsAndShrinks(t *testing.T) {
 	s.must("scale", "web", "3")
 	s.interrupt("adding a member on doproxy-lb-3", "launch", "--yes", "--nodes", "3")
 	s.destroy(s.balancer("doproxy-lb-1").ID)
-	s.wantIn(s.must("launch", "--yes"), "the store continues from doproxy-lb-2")
+	s.wantIn(s.wantExit(cli.ExitRefused, "doproxy launch --yes"), "doproxy launch --name doproxy FILE")
+	s.wantIn(s.typed("doproxy launch --yes pools.yml"), "the store continues from doproxy-lb-2")
 	s.checkMembers(3)
-	s.awaitShell(s.balancer("doproxy-lb-1").ID, "curl -sf http://"+s.address+"/ | grep web-2")
+	s.awaitHTTPS(s.address, s.ca.roots)
+	s.wantIn(s.must("pool", "show", "web", "-o", "yaml"), "desired: 3")
 }
 
 // shrinkByFix goes from two load balancers to one, with the commands in the error of a lower --nodes.

@@ -32,7 +32,7 @@ func (rec *recovery) checkEtcd(ctx context.Context, p *plan, mayDefer bool) erro
 		p.recoverFrom = repair.Machines
 	}
 	if repair.Action != etcdrepair.Reject {
-		return nil
+		return rec.checkNodeSettings(p, machines)
 	}
 
 	if mayDefer { // the firewall may be the cause, and nothing may prevent the change that restores access
@@ -45,6 +45,16 @@ func (rec *recovery) checkEtcd(ctx context.Context, p *plan, mayDefer bool) erro
 		return nil
 	}
 	return etcdObstacle(repair)
+}
+
+// checkNodeSettings requires a file if no machine has a doproxy.yml to copy. The defaults could lack the site's ports.
+func (rec *recovery) checkNodeSettings(p *plan, machines []etcdrepair.Machine) error {
+	hasAgent := slices.ContainsFunc(machines, func(m etcdrepair.Machine) bool { return m.HasAgent })
+	if hasAgent || p.rebuilds || rec.file != "" {
+		return nil
+	}
+	return refused("etcd's data has survived, but no running load balancer has the nodes' settings; nothing was changed",
+		"add the file that you launched the cluster with, or an empty one: `doproxy launch --name "+rec.cluster+" FILE`")
 }
 
 // etcdObstacle explains a plan that rejects the repair.
