@@ -2,7 +2,6 @@ package launch
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -100,39 +99,6 @@ func (l *launcher) keysToStore() []string {
 }
 
 func sortedSet(all []string) []string { return slices.Compact(slices.Sorted(slices.Values(all))) }
-
-// checkLogins logs in to each load balancer that was set up earlier, because a change of etcd's members needs them all. Unlike the plan's
-// probes, it runs after the firewall has changed, and waits for a machine that reboots.
-func (l *launcher) checkLogins(ctx context.Context, p *plan) error {
-	if !l.hasEtcd {
-		return nil
-	}
-	for _, d := range p.keep {
-		if !l.folder.machine(d.Name).IsReady {
-			continue
-		}
-		err := l.tryLogin(ctx, d.Name, d.ID)
-		if provision.IsLoginDenied(err) {
-			return l.explainDenial(ctx, []string{d.Name}, "no droplet was created")
-		}
-		if err != nil {
-			l.steps.Failed(d.Name, explain(err))
-			return fmt.Errorf("%s: %w", d.Name, err)
-		}
-	}
-	return nil
-}
-
-func (l *launcher) tryLogin(ctx context.Context, name string, id int64) error {
-	if err := l.account.awaitActive(ctx, name, id); err != nil {
-		return err
-	}
-	r, err := l.ssh.connectMachine(ctx, name)
-	if err == nil {
-		r.Close()
-	}
-	return err
-}
 
 // explainDenial returns the error about load balancers that reject this workstation's key. Its fix is not `access invite --ssh`, which
 // needs every node and cannot grant the first admin's key. The comment after the key lets `access revoke` find the line.

@@ -224,6 +224,7 @@ func TestEtcdTriesEveryLoginBeforeThePurchase(t *testing.T) {
 	w.editMachine("doproxy-lb-2", func(m *fakeMachine) { m.isSilent = true })
 	before := w.account()["droplets"]
 	_, errs, _ := w.run(t.Context(), "--yes")
+	checkCount(t, errs, "cannot log in to doproxy-lb-2", 1)
 	if diff := cmp.Diff(before, w.account()["droplets"]); diff != "" {
 		t.Errorf("the droplets while one is unreachable (-want +got):\n%s%s", diff, errs)
 	}

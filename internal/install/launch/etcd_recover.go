@@ -39,6 +39,9 @@ func (rec *recovery) checkEtcd(ctx context.Context, p *plan, mayDefer bool) erro
 		p.isStoreUnchecked = true
 		return nil
 	}
+	if len(s.denied) > 0 {
+		return rec.explainDenial(ctx, s.denied, "no droplet was created")
+	}
 	hasQuorum := slices.ContainsFunc(machines, func(m etcdrepair.Machine) bool { return m.State == etcdrepair.Voting })
 	mayBeRebooting := repair.Obstacle == etcdrepair.NoLogin && (hasQuorum || len(s.hosts) == 0)
 	if mayBeRebooting && len(p.create) == 0 { // the launch waits for them

@@ -20,17 +20,19 @@ type etcdSurvey struct {
 	// hosts are those that launch has logged in to. others cannot be inspected, so their state is fixed.
 	hosts  []etcdhost.Host
 	others []etcdrepair.Machine
+	denied []string // those of the others that reject the SSH key
 
 	hasBackup bool
 }
 
 // connectAll logs in to the load balancers that may run a member. The caller closes the survey.
 func (rec *recovery) connectAll(ctx context.Context, droplets []cloud.Droplet) *etcdSurvey {
-	remotes := make([]*provision.Remote, len(droplets))
-	states := make([]etcdrepair.State, len(droplets))
+	remotes, errs := make([]*provision.Remote, len(droplets)), make([]error, len(droplets))
 	var all sync.WaitGroup
 	for i, d := range droplets {
-		all.Go(func() { remotes[i], states[i] = rec.connectOne(ctx, d) })
+		if m := rec.folder.machine(d.Name); stateWithoutLogin(d, m) == etcdrepair.Unreachable && m.Address != "" {
+			all.Go(func() { remotes[i], errs[i] = provision.Connect(ctx, rec.ssh.dial, d.Name, m.Address, rec.ssh.login, m.HostKey) })
+		}
 	}
 	all.Wait()
 
@@ -41,29 +43,24 @@ func (rec *recovery) connectAll(ctx context.Context, droplets []cloud.Droplet) *
 			s.hosts = append(s.hosts, h)
 			continue
 		}
-		s.others = append(s.others, etcdrepair.Machine{Name: d.Name, PeerURL: h.PeerURL(), State: states[i]})
+		state := stateWithoutLogin(d, rec.folder.machine(d.Name))
+		s.others = append(s.others, etcdrepair.Machine{Name: d.Name, PeerURL: h.PeerURL(), State: state})
+		if provision.IsLoginDenied(errs[i]) {
+			s.denied = append(s.denied, d.Name)
+		}
 	}
 	return s
 }
 
-// connectOne returns either a connection, or the state of a machine that has none.
-func (rec *recovery) connectOne(ctx context.Context, d cloud.Droplet) (*provision.Remote, etcdrepair.State) {
-	m := rec.folder.machine(d.Name)
+// stateWithoutLogin returns what DigitalOcean and the record say of a machine.
+func stateWithoutLogin(d cloud.Droplet, m machineRecord) etcdrepair.State {
 	if isOff(d) {
-		return nil, etcdrepair.Off
+		return etcdrepair.Off
 	}
 	if isNeverEntered := m.FirstKey != "" && !m.IsReady; isNeverEntered {
-		return nil, etcdrepair.WithoutData
+		return etcdrepair.WithoutData
 	}
-	if m.Address == "" {
-		return nil, etcdrepair.Unreachable
-	}
-
-	r, err := provision.Connect(ctx, rec.ssh.dial, d.Name, m.Address, rec.ssh.login, m.HostKey)
-	if err != nil {
-		return nil, etcdrepair.Unreachable
-	}
-	return r, ""
+	return etcdrepair.Unreachable
 }
 
 func (s *etcdSurvey) close() {

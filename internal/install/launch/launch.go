@@ -174,10 +174,10 @@ func (l *launcher) addLoginKey(ctx context.Context) error {
 	return err
 }
 
-// preparePurchase checks and fetches all that new load balancers need from the existing ones, so that a failure costs nothing.
+// preparePurchase fetches all that new load balancers need from the existing ones, so that a failure costs nothing.
 func (l *launcher) preparePurchase(ctx context.Context, p *plan) error {
-	if err := l.checkLogins(ctx, p); err != nil || len(p.create) == 0 {
-		return err
+	if len(p.create) == 0 {
+		return nil
 	}
 	if err := l.fetchProgram(ctx); err != nil {
 		return err

@@ -550,8 +550,8 @@ func (s *shell) execute(m *fakeMachine, command string, in []byte) (string, erro
 		return string(m.program), nil
 	case strings.HasSuffix(command, "authorized_keys'"):
 		return m.authorizedKeys, nil
-	case strings.HasSuffix(command, "get health"):
-		return "", nil
+	case strings.Contains(command, "systemctl is-active doproxy-etcd"):
+		return "stopped\n[]", nil
 	case strings.Contains(command, "ssh-keygen"):
 		key, err := provision.NewKeyPair()
 		m.nextKey = &key
