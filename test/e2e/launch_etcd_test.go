@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"errors"
+	"fmt"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -261,6 +262,13 @@ func (s *etcdSite) checkMembers(count int) {
 		}
 		s.shell(d.ID, `test $(date +%s -d "$(systemctl show --value -p ActiveEnterTimestamp doproxy)") -ge $(stat -c %Y `+nodeConfig+`)`)
 	}
+
+	eventually(s.t, "the status lists the load balancers", func() error {
+		if status, _ := s.statusAt(s.balancers()); len(status.Nodes) != count {
+			return fmt.Errorf("got %d nodes, want %d", len(status.Nodes), count)
+		}
+		return nil
+	})
 }
 
 // rebootInTurn reboots the holder without a drain, so that its agent needs etcd during the shutdown. That is the fourth failover, and

@@ -52,15 +52,20 @@ func (l *launcher) resumeOnEtcd(ctx context.Context, all *remotes) (*provision.R
 	return first, nil
 }
 
-// forgetLostNodes deletes the records of the load balancers whose etcd members are gone. A successor would inherit a drain with the name.
+// forgetLostNodes deletes the records of the load balancers whose droplets are gone. A successor would inherit a drain with the name.
 func (l *launcher) forgetLostNodes(ctx context.Context, member *provision.Remote) error {
 	if !l.hasEtcd {
 		return nil
 	}
+	hasAgent := map[string]bool{}
+	for _, h := range l.etcd.hosts {
+		hasAgent[h.Name] = !isUnconfigured(ctx, h.Remote)
+	}
+
 	return l.insist(ctx, func() error { // a new etcd leader renews the lease of a lost node too
 		for _, n := range statusOf(ctx, member).GetNodes() {
 			name := path.Base(n.GetName())
-			if !provision.IsMachine(l.cluster, name) || n.GetDropletId() == l.folder.machine(name).Droplet {
+			if !provision.IsMachine(l.cluster, name) || hasAgent[name] {
 				continue
 			}
 			if _, err := call(ctx, member, (*client.Client).DeleteNode, &pb.DeleteNodeRequest{Name: n.GetName()}, client.Changing); err != nil {

@@ -164,7 +164,8 @@ func (w *spec) shrinkFix(name string, nodes int) []string {
 		return []string{"to remove one, run `doproxy leave` on it and delete its droplet; " + again}
 	}
 	return []string{
-		"remove them one at a time, in this order, or etcd loses its quorum: first `doproxy node drain " + name + "`",
+		"if you have just deleted a droplet, DigitalOcean may still list it: wait a moment, and run this command again",
+		"otherwise remove one at a time, in this order, or etcd loses its quorum; for " + name + ", first run `doproxy node drain " + name + "`",
 		"as root on another load balancer, remove its etcd member: `" + etcdhost.RemoveCommand(name) + "`",
 		"if that succeeds, delete its droplet; " + again + ": see `doproxy help docs/etcd.md#remove-a-load-balancer`",
 	}
