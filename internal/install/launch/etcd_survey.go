@@ -27,7 +27,8 @@ type etcdSurvey struct {
 
 // connectAll logs in to the load balancers that may run a member. The caller closes the survey.
 func (rec *recovery) connectAll(ctx context.Context, droplets []cloud.Droplet) *etcdSurvey {
-	remotes, errs := make([]*provision.Remote, len(droplets)), make([]error, len(droplets))
+	remotes := make([]*provision.Remote, len(droplets))
+	errs := make([]error, len(droplets))
 	var all sync.WaitGroup
 	for i, d := range droplets {
 		if m := rec.folder.machine(d.Name); stateWithoutLogin(d, m) == etcdrepair.Unreachable && m.Address != "" {

@@ -84,7 +84,8 @@ func reject(o Obstacle, at machines) Plan {
 
 // planMembers plans for a cluster that has a quorum, and so a current member list.
 func (c Cluster) planMembers(voting machines) Plan {
-	all, members := machines(c.Machines), voting[0].Members
+	all := machines(c.Machines)
+	members := voting[0].Members
 	if len(voting.listedIn(members)) < len(voting) {
 		return reject(TwoClusters, voting)
 	}
@@ -112,12 +113,14 @@ func (c Cluster) planMembers(voting machines) Plan {
 // planQuorum plans for a cluster that has no quorum. Its member lists may be old, and differ.
 func (c Cluster) planQuorum() Plan {
 	all := machines(c.Machines)
-	copies, responding := all.where(Machine.hasCopy), all.where(Machine.responds)
-	off, stopped := all.in(Off), all.in(Stopped)
+	copies := all.where(Machine.hasCopy)
 	if len(copies) == 0 {
 		return c.planWithoutCopy()
 	}
 
+	responding := all.where(Machine.responds)
+	off := all.in(Off)
+	stopped := all.in(Stopped)
 	if canElect(responding, responding) {
 		return reject(CutOff, responding)
 	}
