@@ -64,6 +64,10 @@ func TestScalePool(t *testing.T) {
 	if !strings.Contains(err.Error(), "max of 10") {
 		t.Errorf("the error does not tell the bound: %v", err)
 	}
+	const recipe = "run `doproxy pool show web -o yaml > pool.yml`, raise max in that file, and run `doproxy apply pool.yml`"
+	if !strings.Contains(err.Error(), recipe) {
+		t.Errorf("got %q, want %q", err, recipe)
+	}
 	_, err = a.ScalePool(ctx, delta(-3, ""))
 	wantProblem(t, err, codes.OutOfRange, api.ReasonOutOfBounds)
 	_, err = a.ScalePool(ctx, delta(2147483647, ""))

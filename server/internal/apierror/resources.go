@@ -22,14 +22,14 @@ func PoolNotFound(pool string) error {
 
 // OutOfBounds reports that n is outside a pool's min and max.
 func OutOfBounds(p *inventory.Pool, n int64) error {
-	bound, fix := fmt.Sprintf("above its max of %d", p.Max), "raise max (doproxy apply)"
+	bound, fix := fmt.Sprintf("above its max of %d", p.Max), "raise max"
 	if n < int64(p.Min) {
-		bound, fix = fmt.Sprintf("below its min of %d", p.Min), "lower min (doproxy apply)"
+		bound, fix = fmt.Sprintf("below its min of %d", p.Min), "lower min"
 	}
+	recipe := fmt.Sprintf("run `doproxy pool show %s -o yaml > pool.yml`, %s in that file, and run `doproxy apply pool.yml`", p.Name, fix)
 	return &api.Error{Code: codes.OutOfRange, Reason: api.ReasonOutOfBounds,
 		Message: fmt.Sprintf("cannot scale pool %s to %d droplets, %s: use %d to %d, or %s; the desired size is still %d",
-			p.Name, n, bound, p.Min, p.Max, fix,
-			p.Desired),
+			p.Name, n, bound, p.Min, p.Max, recipe, p.Desired),
 		Metadata: map[string]string{"pool": p.Name, "desired": fmt.Sprint(p.Desired), "asked": fmt.Sprint(n),
 			"min": fmt.Sprint(p.Min), "max": fmt.Sprint(p.Max)}}
 }

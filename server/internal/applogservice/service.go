@@ -105,7 +105,7 @@ func (s *Service) selectDroplets(st *inventory.State, req *pb.GetAppLogRequest,
 	case name == "":
 		names := slices.Sorted(st.Pools.Keys())
 		if len(names) != 1 {
-			return nil, nil, api.Invalid("pool", "", "is missing: name one of the pools ("+phrase.ShortList(names)+") or a droplet")
+			return nil, nil, missingPool(names)
 		}
 		name = names[0]
 		fallthrough
@@ -120,6 +120,14 @@ func (s *Service) selectDroplets(st *inventory.State, req *pb.GetAppLogRequest,
 		return p, nil, nil
 	}
 	return nil, nil, api.Invalid("pool", name, "has no template.container, so doproxy cannot read its application's output: use SSH")
+}
+
+// missingPool returns the error for a request that names neither a droplet nor one of the pools.
+func missingPool(pools []string) error {
+	if len(pools) == 0 {
+		return api.Invalid("pool", nil, "there are no pools yet")
+	}
+	return api.Invalid("pool", nil, "name one of the pools ("+phrase.ShortList(pools)+"), as in `doproxy logs "+pools[0]+" --app`")
 }
 
 // read returns the lines after a cursor, or the last ones without it. Of more than maxBytes, it drops the oldest.
