@@ -89,6 +89,10 @@ func (p *Page) planChange(r *http.Request, conn grpc.ClientConnInterface) (any, 
 	if undo, ok := answer.(*pb.UndoRolloutResponse); ok && undo.GetRestoredGeneration() != 0 {
 		v.Goal = fmt.Sprint("generation ", undo.GetRestoredGeneration())
 	}
+	if scale, ok := answer.(*pb.ScalePoolResponse); ok && scale.GetOverride() != nil { // the request has no hold, so the default applies
+		v.Head.Title = fmt.Sprintf("Keep at least %s in %s for an hour", view.Count(s.size, "droplet"), view.ID(v.Name))
+		v.Goal = ""
+	}
 	set(request, "validate_only", protoreflect.ValueOfBool(false))
 	if a.method != pb.ClusterService_ConfirmScaleIn_FullMethodName { // `doproxy ui` may call an older agent, which has no ID for it
 		set(request, "request_id", protoreflect.ValueOfString(rand.Text()))

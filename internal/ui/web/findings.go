@@ -39,6 +39,7 @@ func (p *Page) cards(ctx context.Context, conn grpc.ClientConnInterface, c clust
 
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
+	incidents := sync.OnceValue(func() map[string]*pb.Event { return c.openIncidents(ctx, conn) })
 	var calls sync.WaitGroup
 	for _, k := range all {
 		// Only the first few cards cause further calls, so that a wide outage does not slow the page down.
@@ -51,6 +52,7 @@ func (p *Page) cards(ctx context.Context, conn grpc.ClientConnInterface, c clust
 			}
 			c.advise(k, suspect)
 			p.date(ctx, conn, k, isInspected)
+			p.dateByIncident(k, incidents)
 		})
 	}
 	calls.Wait()

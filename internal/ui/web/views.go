@@ -186,6 +186,36 @@ func judge(c cluster) verdict {
 			failing = append(failing, view.ID(p.GetName()))
 		}
 	}
+	judged := view.Verdict(c.Status, c.Findings)
+	v := verdict{Tone: judged.Tone, Short: judged.Text, Long: c.clientsText(judged.Tone, failing, serving)}
+	if starting > 0 {
+		v.Long += " Starting: " + view.Number(int64(starting)) + "."
+	}
+	if leaving > 0 {
+		v.Long += " Being removed: " + view.Number(int64(leaving)) + "."
+	}
+	if view.IsStale(c.Status) {
+		v.Long = "Pools and droplets show their last known state."
+	}
+	return v
+}
+
+// clientsText says what clients get. In an outage, it omits the counts of what works, which would read as reassurance.
+func (c cluster) clientsText(health view.Tone, failingPools []string, serving int32) string {
+	if len(failingPools) > 0 {
+		return "Clients of " + view.Few(failingPools) + " get errors."
+	}
+	effect := messages.Capitalize(clusterImpact(c.Findings))
+	switch {
+	case effect == "":
+		return c.capacityText(serving)
+	case health == view.Bad:
+		return effect + "."
+	}
+	return effect + ". " + c.capacityText(serving)
+}
+
+func (c cluster) capacityText(serving int32) string {
 	balancers := 0
 	for _, n := range c.Status.GetNodes() {
 		if c.Traffic.NodeState(n).Tone == view.Good {
@@ -196,24 +226,7 @@ func judge(c cluster) verdict {
 	if balancers == 1 {
 		verb = " distributes"
 	}
-	judged := view.Verdict(c.Status, c.Findings)
-	v := verdict{Tone: judged.Tone, Short: judged.Text,
-		Long: view.Count(balancers, "load balancer") + verb + " traffic across " + view.Count(serving, "droplet") + "."}
-	if starting > 0 {
-		v.Long += " Starting: " + view.Number(int64(starting)) + "."
-	}
-	if leaving > 0 {
-		v.Long += " Being removed: " + view.Number(int64(leaving)) + "."
-	}
-	if len(failing) > 0 {
-		v.Long = "Clients of " + view.Few(failing) + " get errors. " + v.Long
-	} else if effect := clusterImpact(c.Findings); effect != "" {
-		v.Long = messages.Capitalize(effect) + ". " + v.Long
-	}
-	if view.IsStale(c.Status) {
-		v.Long = "Pools and droplets show their last known state."
-	}
-	return v
+	return view.Count(balancers, "load balancer") + verb + " traffic across " + view.Count(serving, "droplet") + "."
 }
 
 // clusterImpact returns what the worst problem says of all clients, or "".
@@ -356,7 +369,6 @@ func (p *Page) pool(r *http.Request, conn grpc.ClientConnInterface) (any, error)
 	v.Changes = view.NewTable(changes[:min(len(changes), 8)], func(d *pb.ScalingDecision) string { return d.GetTime().String() },
 		view.ChangeColumns)
 	v.Events, err = c.poolEvents(r.Context(), conn, name)
-	v.Events = v.Events.Without(slices.IndexFunc(v.Events.Heads, func(h view.Head) bool { return h.Text == "About" }))
 	return v, err
 }
 
