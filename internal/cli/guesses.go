@@ -12,7 +12,7 @@ var guesses = map[string]string{
 	"stop":  "`doproxy scale POOL 0` removes a pool's droplets, if its min allows it",
 	"start": "`doproxy scale POOL N` starts droplets",
 	"config": "`doproxy pool show POOL -o yaml` prints a pool's configuration, `doproxy apply FILE` changes it, " +
-		"and `doproxy context show` shows how the CLI connects",
+		"`doproxy help configuration` explains its keys, and `doproxy context show` shows how the CLI connects",
 	"login": "`doproxy access join` accepts an invitation to a cluster, `doproxy context add` stores a token, " +
 		"and `doproxy ui` logs in to the web UI",
 	"logout":      "`doproxy context delete NAME` removes a cluster from this machine's contexts",

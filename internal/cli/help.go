@@ -24,20 +24,27 @@ type helpPage struct {
 	sections []string
 }
 
-// helpText returns the help of a command, wrapped to its output. The global flags are listed only with all.
-func helpText(c *session.CLI, cmd *cobra.Command, all bool) string {
-	p := helpPage{width: pipedHelpWidth}
+// newHelpPage returns an empty page that wraps to a command's output.
+func newHelpPage(c *session.CLI, cmd *cobra.Command) *helpPage {
+	p := &helpPage{width: pipedHelpWidth}
 	if width, _, ok := c.Options.Terminal(cmd.OutOrStdout()); ok {
 		p.width = min(width, maxHelpWidth)
 	}
+	return p
+}
 
+func (p *helpPage) String() string { return strings.Join(p.sections, "\n\n") + "\n" }
+
+// helpText returns the help of a command, wrapped to its output. The global flags are listed only with all.
+func helpText(c *session.CLI, cmd *cobra.Command, all bool) string {
+	p := newHelpPage(c, cmd)
 	p.add("", p.reflow(cmp.Or(cmd.Long, cmd.Short)))
 	if !cmd.IsAdditionalHelpTopicCommand() {
 		p.addUsage(cmd)
 		p.addCommands(cmd)
 		p.addFlags(cmd, all)
 	}
-	return strings.Join(p.sections, "\n\n") + "\n"
+	return p.String()
 }
 
 // add appends a section, unless its text is empty.

@@ -29,7 +29,7 @@ func printOverview(root *cobra.Command) {
 			topics += line
 		}
 	}
-	fmt.Fprintf(w, "%s\n\nUsage: doproxy COMMAND [flags]\n\nCommon commands:\n%s\n", root.Short, strings.Join(common, ""))
+	fmt.Fprintf(w, "%s\nUsage: doproxy COMMAND [flags]\n\nCommon commands:\n%s\n", root.Short, strings.Join(common, ""))
 	for _, group := range append(root.Groups(), &cobra.Group{Title: "Other:"}) {
 		fmt.Fprintln(w, group.Title)
 		for names := range slices.Chunk(others[group.ID], 8) {
@@ -39,9 +39,8 @@ func printOverview(root *cobra.Command) {
 	shortcuts := lists.Map(Shortcuts, func(s Spelling) string { return s.Released + " (" + s.Current + ")" })
 	fmt.Fprintf(w, "Shortcuts:\n  %s\n", strings.Join(shortcuts, "  "))
 	fmt.Fprintf(w, "\nHelp topics:\n%s\nRun `doproxy dev` for a demo on this machine, without an account.\n"+
-		"Run `doproxy help NAME` for a command or topic.\n"+
-		"Run `doproxy help docs` for the manual.\n"+
-		"Run `doproxy help --all` for all commands and the global flags.\n", topics)
+		"Run `doproxy help NAME` for a command, a topic or a configuration key.\n"+
+		"Run `doproxy help docs` for the manual, or `doproxy help --all` for more flags.\n", topics)
 	if session.IsBesideScript() {
 		fmt.Fprintln(w, "Run `doproxy help docs/migrating.md` for the DOProxy script's print, create and delete.")
 	}

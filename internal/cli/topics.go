@@ -32,6 +32,8 @@ func printManual(cmd *cobra.Command, reference string) error {
 // that a search of --help finds them.
 func helpTopics() []*cobra.Command {
 	return []*cobra.Command{
+		{Use: "configuration", Short: "The keys of a pool file, and how to change them", Long: configurationTopic},
+		{Use: "alerting", Aliases: []string{"alerts"}, Short: "Alerts in PagerDuty or Slack, and silences", Long: alertingTopic},
 		{Use: "routing", Short: "Host and path routing, sticky sessions and rate limiting", Long: routingTopic},
 		{Use: "tls", Short: "HTTPS with automatic TLS certificates, including wildcards", Long: tlsTopic},
 		{Use: "deployments", Short: "Zero-downtime deployments from CI/CD, and rollbacks", Long: deploymentsTopic},
@@ -40,6 +42,57 @@ func helpTopics() []*cobra.Command {
 		{Use: "troubleshooting", Short: "Find out what is wrong, and where the logs are", Long: troubleshootingTopic},
 	}
 }
+
+const configurationTopic = `A pool file describes your pools and the cluster's settings. To change a pool, export it,
+edit the file and apply it:
+
+    doproxy pool show web -o yaml > web.yml
+    doproxy apply web.yml --dry-run
+    doproxy apply web.yml
+
+A pool has the sections template, backend, policy, autoscaling, rollout, healing and
+firewall. The cluster has limits, ingress, notifications, load_balancers, defaults,
+firewalls and backups.
+
+To see a key's meaning, values and default, name the key or its section:
+
+    doproxy help max_body_mib
+    doproxy help rollout.max_surge
+    doproxy help backend.rate_limit
+
+The manual lists all keys:
+
+    doproxy help docs/configuration.md`
+
+const alertingTopic = `To see what is wrong now, and the recent alerts:
+
+    doproxy status
+    doproxy events --type incident.started --since 1h
+
+Webhooks get one alert when a problem starts, and one when it resolves. The key incidents
+is the lowest severity that a webhook gets:
+
+    notifications:
+      webhooks:
+        - name: pager
+          format: pagerduty
+          url: https://events.pagerduty.com/v2/enqueue
+          routing_key: 0123456789abcdef0123456789abcdef
+          incidents: critical
+        - name: chat
+          format: slack
+          url: https://hooks.slack.com/services/T000/B000/XXXX
+          incidents: warning
+
+Apply the file and send a test. Before planned work, silence the pool:
+
+    doproxy apply cluster.yml
+    doproxy webhook test pager
+    doproxy silence web --for 2h
+
+The manual has more:
+
+    doproxy help docs/alerting.md`
 
 const routingTopic = `Routing and HTTP options are keys of a pool's backend section:
 

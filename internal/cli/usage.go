@@ -55,6 +55,8 @@ func explainUsage(cmd *cobra.Command, err error) error {
 		cmd.InheritedFlags().VisitAll(add)
 		name := suggest.Nearest(flag.GetSpecifiedName(), known)
 		switch {
+		case cmd.Name() == "scale" && slices.Contains([]string{"min", "max"}, flag.GetSpecifiedName()):
+			name = ": run `doproxy pool show POOL -o yaml > pool.yml`, edit " + flag.GetSpecifiedName() + ", and run `doproxy apply pool.yml`"
 		case name != "":
 			name = ": did you mean --" + name + "?"
 		case flag.GetSpecifiedName() == "yes":
@@ -93,18 +95,21 @@ func noCommand(cmd *cobra.Command, word string) error {
 func helpCommand(c *session.CLI) *cobra.Command {
 	var all bool
 	help := &cobra.Command{
-		Use: "help [COMMAND ...]", Short: "Help about a command or topic, or a page of the manual",
+		Use: "help [COMMAND ...]", Short: "Help about a command, a topic, a key or a page of the manual",
 		Args: cobra.ArbitraryArgs, ValidArgsFunction: completeHelp,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 && manual.IsReference(args[0]) {
 				return printManual(cmd, args[0])
 			}
 			about, rest, err := cmd.Root().Find(args)
-			if err != nil || len(rest) > 0 {
-				if len(rest) == 0 {
-					rest = args
-				}
-				return &Failure{Err: noCommand(about, rest[0]), Exit: ExitUsage, Fix: []string{"see `" + about.CommandPath() + " --help`"}}
+			if err != nil && len(rest) == 0 {
+				rest = args
+			}
+			if len(rest) > 0 && len(args) == 1 {
+				return helpWithKey(c, cmd, args[0])
+			}
+			if len(rest) > 0 {
+				return unknownTopic(about, rest[0])
 			}
 			about.InitDefaultHelpFlag()
 			if all {
@@ -117,6 +122,11 @@ func helpCommand(c *session.CLI) *cobra.Command {
 	}
 	help.Flags().BoolVar(&all, "all", false, "describe all commands and the global flags")
 	return help
+}
+
+// unknownTopic returns the error of `doproxy help` for a word that names nothing below a command.
+func unknownTopic(parent *cobra.Command, word string) error {
+	return &Failure{Err: noCommand(parent, word), Exit: ExitUsage, Fix: []string{"see `" + parent.CommandPath() + " --help`"}}
 }
 
 // completeHelp offers the commands and topics below those in args.

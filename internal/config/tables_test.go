@@ -38,6 +38,7 @@ const definitions = "../../proto/"
 func TestKeyTables(t *testing.T) {
 	rows := keyRows(t)
 	compare(t, docsPage, func(page string) string { return withTables(page, rows) })
+	compare(t, "schema/keys.tsv", func(string) string { return formatKeyTable(rows) })
 	declared := map[string]string{}
 	for _, r := range rows {
 		declared[r.field] = r.declared
@@ -94,6 +95,15 @@ func withTables(page string, rows []row) string {
 		found := tablePattern.FindStringSubmatch(old)
 		return found[1] + formatTable(tables[found[2]]) + "\n"
 	})
+}
+
+// formatKeyTable returns the rows as KeyRows reads them.
+func formatKeyTable(rows []row) string {
+	var out strings.Builder
+	for _, r := range rows {
+		fmt.Fprintln(&out, strings.Join([]string{strings.TrimPrefix(r.key, "pools[]."), r.values, r.unset, r.changes, r.meaning}, "\t"))
+	}
+	return out.String()
 }
 
 func formatTable(rows []row) string {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/ui/view"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
 // findingLogLines is how much of a failed release's log a terminal shows with its problem.
@@ -18,12 +19,15 @@ const briefRelated = 8
 
 var findingSigns = map[view.Tone]string{view.Bad: "✗ ", view.Warn: "▲ ", view.Quiet: "· "}
 
+// pipedSeverities follow the label "warning:", which scripts expect of every finding.
+var pipedSeverities = map[pb.Severity]string{pb.Severity_SEVERITY_CRITICAL: "critical: ", pb.Severity_SEVERITY_INFO: "info: "}
+
 // Findings formats problems and their fixes. A pipe gets a line for each condition, and no logs.
 func (st Style) Findings(now time.Time, all []view.Finding) string {
 	return view.Each(all, func(f view.Finding) string {
 		if !st.Terminal {
 			return view.Each(f.All(), func(f view.Finding) string {
-				return st.headline(now, "warning: ", f) + st.indented("  ", f.Names, f.Fix)
+				return st.headline(now, "warning: "+pipedSeverities[f.Condition.GetSeverity()], f) + st.indented("  ", f.Names, f.Fix)
 			})
 		}
 		log := view.Each(f.Log[max(0, len(f.Log)-findingLogLines):], LogLine)

@@ -12,6 +12,9 @@ import (
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
+// assumedHeight is that of a terminal that does not report its own.
+const assumedHeight = 24
+
 // Status formats a cluster's state and traffic for a terminal.
 type Status struct {
 	st       output.Style
@@ -56,6 +59,9 @@ func (s Status) sites() string {
 
 // Summary returns a few lines if all is well and the style is brief, and otherwise the result of Fitted.
 func (s Status) Summary() []string {
+	if s.st.Brief && s.st.Height == 0 {
+		s.st.Height = assumedHeight
+	}
 	if !s.st.Brief || !s.isAllWell() {
 		return s.Fitted()
 	}
@@ -82,23 +88,30 @@ func (s Status) Summary() []string {
 // isAllWell reports whether the cluster has at most advice, and all nodes and reserved IPs are in service.
 func (s Status) isAllWell() bool {
 	hasProblem := slices.ContainsFunc(s.findings, func(f view.Finding) bool { return f.Tone != view.Quiet })
-	hasNodeOut := slices.ContainsFunc(s.res.GetNodes(), func(n *doproxyv1.Node) bool { return s.traffic.NodeState(n).Tone != view.Good })
 	isHealthy := view.Verdict(s.res, s.findings).Tone == view.Good
-	return isHealthy && !hasProblem && !hasNodeOut && view.AreAddressesAssigned(s.res)
+	return isHealthy && !hasProblem && !s.hasNodeOut() && view.AreAddressesAssigned(s.res)
+}
+
+func (s Status) hasNodeOut() bool {
+	return slices.ContainsFunc(s.res.GetNodes(), func(n *doproxyv1.Node) bool { return s.traffic.NodeState(n).Tone != view.Good })
 }
 
 func (s Status) moreHint() string { return s.st.Dim(s.st.Clip("More: doproxy status --verbose")) }
 
-// Fitted omits details to fit the terminal's height, if it has one. It always lists every problem, node and pool.
+// Fitted omits details to fit the terminal's height, if it has one. It always lists every problem, pool and node that is out of
+// service, and leaves the worst problem and its fix on the screen.
 func (s Status) Fitted() []string {
 	height := s.st.Height - 1 // for the prompt
 	if all := s.full(); height <= 0 || len(all) <= height {
 		return all
 	}
 	height-- // for the hint
-	sections, fits := s.abridge(height, s.essentials)
-	if !fits { // it scrolls anyway
-		sections = s.essentials(s.problems(len(s.findings)))
+	sections, fits := s.abridge(height, s.essentials, len(s.findings), min(1, len(s.findings)))
+	if !fits && !s.hasNodeOut() {
+		sections, fits = s.abridge(height, s.withoutNodeTable, min(1, len(s.findings)))
+	}
+	if !fits {
+		return append(s.join(0, append(s.essentials(output.Section{}), s.worstLast(height))...), s.moreHint())
 	}
 	lines := s.join(0, sections...)
 	notes := view.Each(s.res.GetPools(), func(p *doproxyv1.Pool) string { return view.PoolNotes(s.now, p, s.res.GetConditions()) })
@@ -111,8 +124,34 @@ func (s Status) Screen() []string {
 	if lines := s.Fitted(); len(lines) < s.st.Height {
 		return lines
 	}
-	return s.join(s.st.Height-1, s.essentials(s.problems(0))...)
+
+	others := output.NewSection(s.headlines(s.lesser()), 1)
+	others.Attached = true
+	worst := output.NewSection(s.worst(s.st.Height/2), 0)
+	return s.join(s.st.Height-1, s.head(view.UsageText(s.res)), worst, others, s.nodeTable(), s.poolTable())
 }
+
+// worstLast lists the problems for a status that scrolls.
+func (s Status) worstLast(height int) output.Section {
+	lesser := slices.Clone(s.lesser())
+	slices.Reverse(lesser)
+	return output.NewSection(s.st.Findings(s.now, lesser)+s.worst(height), 0)
+}
+
+// worst formats the first problem, without its other symptoms if it would be taller than height.
+func (s Status) worst(height int) string {
+	if len(s.findings) == 0 {
+		return ""
+	}
+	f := s.findings[0]
+	if text := s.st.Findings(s.now, []view.Finding{f}); strings.Count(text, "\n") <= height {
+		return text
+	}
+	f.Related = nil
+	return s.st.Findings(s.now, []view.Finding{f})
+}
+
+func (s Status) lesser() []view.Finding { return s.findings[min(1, len(s.findings)):] }
 
 // Top returns a screen of problems and traffic. If pool is set, it lists the pool's droplets instead of the other pools and the nodes.
 func (s Status) Top(pool string, droplets []*doproxyv1.Droplet) []string {
@@ -128,13 +167,14 @@ func (s Status) Top(pool string, droplets []*doproxyv1.Droplet) []string {
 	height := s.st.Height - 1
 	sections, _ := s.abridge(height, func(problems output.Section) []output.Section {
 		return []output.Section{head, problems, s.pools(s.traffic.PoolTable(pools)), s.table(below, 3)}
-	})
+	}, len(s.findings), min(1, len(s.findings)), 0)
 	return s.fill(s.join(height, sections...), height, s.events())
 }
 
-// abridge shortens the problems until the layout fits: first all but the worst, then that too.
-func (s Status) abridge(height int, layout func(problems output.Section) []output.Section) (sections []output.Section, fits bool) {
-	for _, whole := range []int{len(s.findings), min(1, len(s.findings)), 0} {
+// abridge shortens the problems until the layout fits. Each of its tries is how many problems stay whole.
+func (s Status) abridge(height int, layout func(problems output.Section) []output.Section, tries ...int,
+) (sections []output.Section, fits bool) {
+	for _, whole := range tries {
 		if sections = layout(s.problems(whole)); height <= 0 || len(s.join(0, sections...)) <= height {
 			return sections, true
 		}
@@ -155,12 +195,22 @@ func (s Status) fill(lines []string, height int, sections ...output.Section) []s
 }
 
 func (s Status) essentials(problems output.Section) []output.Section {
+	return []output.Section{s.head(view.UsageText(s.res)), problems, s.nodeTable(), s.poolTable()}
+}
+
+// withoutNodeTable is essentials for a cluster whose nodes are all in service.
+func (s Status) withoutNodeTable(problems output.Section) []output.Section {
+	nodes := view.Count(len(s.res.GetNodes()), "load balancer") + " in service"
+	return []output.Section{s.head(view.UsageText(s.res) + "\n" + nodes), problems, s.poolTable()}
+}
+
+func (s Status) nodeTable() output.Section {
+	return s.table(output.TableOf(s.res.GetNodes(), s.traffic.NodeColumns(s.res.GetInventoryRevision())), 3)
+}
+
+func (s Status) poolTable() output.Section {
 	pools := view.ProblemsFirst(s.traffic, s.res.GetPools(), view.PoolState)
-	return []output.Section{
-		s.head(view.UsageText(s.res)), problems,
-		s.table(output.TableOf(s.res.GetNodes(), s.traffic.NodeColumns(s.res.GetInventoryRevision())), 3),
-		s.pools(output.TableOf(pools, view.WithTraffic(s.traffic, view.PoolColumns, view.TrafficSummary))),
-	}
+	return s.pools(output.TableOf(pools, view.WithTraffic(s.traffic, view.PoolColumns, view.TrafficSummary)))
 }
 
 func (s Status) details() []output.Section {
@@ -192,10 +242,13 @@ func (s Status) head(subtitle string) output.Section {
 
 // problems shows the first few problems whole, and one line of each other.
 func (s Status) problems(whole int) output.Section {
+	return output.NewSection(s.st.Findings(s.now, s.findings[:whole])+s.headlines(s.findings[whole:]), 1)
+}
+
+func (s Status) headlines(findings []view.Finding) string {
 	unwrapped := s.st
 	unwrapped.Width = 0
-	brief := view.Each(s.findings[whole:], func(f view.Finding) string { return unwrapped.Note(f.Tone, f.Text(s.now)) })
-	return output.NewSection(s.st.Findings(s.now, s.findings[:whole])+s.clip(brief), 1)
+	return s.clip(view.Each(findings, func(f view.Finding) string { return unwrapped.Note(f.Tone, f.Text(s.now)) }))
 }
 
 func (s Status) clip(text string) string {
