@@ -30,7 +30,9 @@ var listIndex = regexp.MustCompile(`\[\d*\]`)
 
 // FindKeyRows returns the rows of the keys and sections that have a name. The name may lack its leading sections and list indexes.
 func FindKeyRows(name string) []KeyRow {
-	dotted := func(key string) string { return "." + strings.TrimPrefix(listIndex.ReplaceAllString(key, ""), "pools.") + "." }
+	dotted := func(key string) string {
+		return "." + strings.TrimPrefix(listIndex.ReplaceAllString(key, ""), "pools.") + "."
+	}
 	name = dotted(name)
 	return slices.DeleteFunc(KeyRows(), func(r KeyRow) bool { return !strings.Contains(dotted(r.Key), name) })
 }

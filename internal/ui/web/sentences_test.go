@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"google.golang.org/protobuf/proto"
 
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -32,7 +31,7 @@ func TestScalePreviews(t *testing.T) {
 	} {
 		s := newContainerSite(t)
 		s.api.answers["ScalePool"] = &pb.ScalePoolResponse{PreviousDesired: c.before, Override: c.override,
-			Pool: &pb.Pool{Name: "pools/web", Desired: proto.Int32(c.after)}}
+			Pool: &pb.Pool{Name: "pools/web", Desired: new(c.after)}}
 
 		got := matches(s.get("/change/scale?name=pools/web&size=2"), `<(?:h1|li)>([^<]*)<`)
 		if diff := cmp.Diff(c.want, got); diff != "" {
