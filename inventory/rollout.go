@@ -127,6 +127,8 @@ type Rollout struct {
 	Proven time.Time `json:"proven,omitzero"`
 	// Baseline is how the pool worked when the rollout began or was last resumed.
 	Baseline Baseline `json:"baseline,omitzero"`
+	// Errors is what the clients of the old and the new droplets last got during the rollout.
+	Errors RolloutErrors `json:"errors,omitzero"`
 	// NewChecks has the paths of the rollout.checks that were added or changed together with this template.
 	NewChecks []string `json:"new_checks,omitempty"`
 	// PeakSize is the most droplets that have served at once since the rollout began, up to the desired size. Zero means unknown.
@@ -167,6 +169,12 @@ type Baseline struct {
 	IsDown bool `json:"down,omitempty"`
 	// ErrorPercent is the share of the clients' requests that failed.
 	ErrorPercent int `json:"error_percent,omitempty"`
+}
+
+// RolloutErrors has the share of the clients' requests that failed on each side of a rollout. Zero means that no failures are known.
+type RolloutErrors struct {
+	OldPercent int `json:"old_percent,omitempty"`
+	NewPercent int `json:"new_percent,omitempty"`
 }
 
 // RolloutOutage is a failure that the new droplets share with the old ones.

@@ -10,6 +10,8 @@ type GuardResult struct {
 	Message string `json:"message,omitempty"`
 	// IsOutage means that most requests fail, after a rollback or although they succeeded before the rollout.
 	IsOutage bool `json:"outage,omitempty"`
+	// IsRegression means that a rollback fails clearly more requests than the release that it replaced, although not most.
+	IsRegression bool `json:"regression,omitempty"`
 }
 
 // Basis is the kind of evidence behind a verdict on a change.

@@ -21,7 +21,8 @@ func (p *pool) report(record *inventory.Pool) {
 		})
 	}
 	if d := &p.decision; record.Autoscaling.ChangesSize() && d.Desired < d.Wanted && limitFixes[d.LimitedBy] != "" {
-		add(EventLimited, fmt.Sprintf("needs %d droplets but is limited to %d: %s", d.Wanted, d.Desired, d.LimitedBy), limitFixes[d.LimitedBy],
+		add(EventLimited, fmt.Sprintf("needs %d droplets but is limited to %d: %s", d.Wanted, d.Desired, d.LimitedBy),
+			strings.ReplaceAll(limitFixes[d.LimitedBy], "POOL", record.Name),
 			map[string]string{"wanted": strconv.Itoa(d.Wanted), "limit": strconv.Itoa(d.Desired), "limited_by": d.LimitedBy})
 	}
 	followsLoad := autoscale.FollowsLoad(record)
@@ -57,9 +58,9 @@ func hasEnoughCapacity(d *inventory.ScalingDecision) bool {
 	return d.Serving > 0 && d.Load <= float64(servingCapacity(d))
 }
 
-// limitFixes has what to do about each limit that keeps a pool smaller than its load needs.
+// limitFixes has what to do about each limit that keeps a pool smaller than its load needs. POOL stands for its name.
 var limitFixes = map[string]string{
-	autoscale.LimitMax:    "raise the pool's max with doproxy apply",
+	autoscale.LimitMax:    "run `doproxy pool show POOL -o yaml > POOL.yml`, raise max in that file, and run `doproxy apply -f POOL.yml`",
 	fleet.LimitDroplets:   "raise limits.droplets with doproxy apply, or scale another pool down",
 	fleet.LimitCostHourly: "raise limits.cost_hourly with doproxy apply, or scale another pool down",
 }

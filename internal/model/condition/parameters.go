@@ -22,6 +22,9 @@ const (
 // ParameterProbeHangs is "true" if a probe of a pool got no response either, otherwise "false".
 const ParameterProbeHangs = "probe_hangs"
 
+// ParameterKeepRelease is "true" if a rollback would not solve a pool's problem.
+const ParameterKeepRelease = "keep_release"
+
 // Names of the parameters of a fix that returns to an earlier generation.
 const (
 	ParameterGeneration = "generation"  // the one that fails

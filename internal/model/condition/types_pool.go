@@ -41,7 +41,7 @@ const (
 
 // outageCauses explain why a pool's clients have problems.
 var outageCauses = []inventory.EventType{
-	DropletOutOfMemory, DropletCrashLoop, ReleaseFailed, PoolStopped, inventory.EventPoolBackoff, "limit",
+	DropletOutOfMemory, DropletCrashLoop, ReleaseFailed, PoolStopped, inventory.EventPoolBackoff, "limit", AutoscalerLimited,
 }
 
 var poolTypes = []Entry{
@@ -73,12 +73,13 @@ var poolTypes = []Entry{
 	},
 	{
 		Type: inventory.EventPoolDegraded, Kind: Condition, Severity: Warning,
-		Meaning:   "Some of a pool's droplets fail their health check.",
-		Fix:       "See doproxy droplet list for the health check results.",
-		Traits:    ClientImpact,
-		Family:    Application,
-		SymptomOf: outageCauses,
-		Guide:     Guide{Links: []Link{ToLogs, ToDroplets}, Actions: []Action{Undo}, ReplacesFix: true},
+		Meaning:    "Some of a pool's droplets fail their health check.",
+		Fix:        "See doproxy droplet list for the health check results.",
+		Parameters: []string{ParameterKeepRelease},
+		Traits:     ClientImpact,
+		Family:     Application,
+		SymptomOf:  outageCauses,
+		Guide:      Guide{Links: []Link{ToLogs, ToDroplets}, Actions: []Action{Undo}, ReplacesFix: true},
 	},
 	{
 		Type: PoolDiverged, Kind: Condition, Severity: Warning,
@@ -91,6 +92,7 @@ var poolTypes = []Entry{
 		Type: inventory.EventPoolDown, Kind: Condition, Severity: Critical,
 		Meaning:     "A pool has no healthy droplet, so its clients get errors.",
 		Fix:         "See doproxy droplet list for the health check results.",
+		Parameters:  []string{ParameterKeepRelease},
 		Traits:      ClientImpact,
 		Family:      Application,
 		SymptomOf:   outageCauses,
@@ -110,7 +112,7 @@ var poolTypes = []Entry{
 		Type: inventory.EventPoolErrors, Kind: Condition, Severity: Critical,
 		Meaning:    "At least 5% of a pool's recent requests, and at least 5, have failed.",
 		Fix:        "See doproxy logs, or roll back a recent release.",
-		Parameters: []string{ParameterGeneration, ParameterRollbackTo},
+		Parameters: []string{ParameterGeneration, ParameterRollbackTo, ParameterKeepRelease},
 		Traits:     ClientImpact,
 		Family:     Application,
 		SymptomOf:  outageCauses,

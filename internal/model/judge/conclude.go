@@ -31,6 +31,9 @@ func (t trial) weighFailures() Result {
 		}
 		return byClients(AsBefore, t.recentClients())
 	}
+	if result, isWorse := t.findWorseRollback(); isWorse {
+		return result
+	}
 	if c, isWorse := t.clients().findMoreFailures(); isWorse {
 		return Result{Basis: inventory.BasisClients, Failing: Worse, Message: t.describeClients(c)}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/doproxy/doproxy/internal/model/probing"
 	"github.com/doproxy/doproxy/internal/model/verdict"
+	"github.com/doproxy/doproxy/inventory"
 )
 
 // Evidence is what is known about a change. Clients' requests and probes stay apart, because a home page that works says nothing about
@@ -19,6 +20,8 @@ type Evidence struct {
 	IsProbing bool
 	// AnalysisFailure is why canary analysis has failed the new side, or "".
 	AnalysisFailure string
+	// Rollback is what the clients of both releases last got, also before the change. It is nil unless the change is a rollback.
+	Rollback *inventory.RolloutErrors
 }
 
 // Side is what the clients of one side have got since the change began. It is empty for a side without clients.

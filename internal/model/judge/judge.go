@@ -30,7 +30,7 @@ func (t trial) decide() Result {
 	rules := []func() (Result, bool){t.findOutage, t.findBad, t.awaitFirstEvidence, t.awaitSample}
 	switch {
 	case t.Role == Reported:
-		rules = []func() (Result, bool){t.awaitFirstEvidence, t.awaitReport}
+		rules = []func() (Result, bool){t.awaitFirstEvidence, t.awaitReport, t.awaitRollbackSample}
 	case t.wasDown():
 		rules = []func() (Result, bool){t.awaitFirstEvidence}
 	}

@@ -32,6 +32,7 @@ const (
 	AsBefore                  // many of its requests fail, but nothing shows that the change is to blame
 	Worse                     // it fails clearly more than the old side, and less than the limit
 	Down                      // most of its requests fail, which they did not before, or which a rollback was to end
+	Regressed                 // it is a rollback, and fails clearly more than the release that it replaced
 )
 
 // Result is a verdict with its reason. Programs decide by its other members, never by Message.

@@ -84,6 +84,9 @@ func sharesCause(p *pb.Problem, c *pb.Condition) bool {
 		return Has(p, func(o *pb.Condition) bool { return familyOf(o) == f })
 	}
 	worst := p.GetCondition()
+	if c.GetType() == string(condition.AutoscalerLimited) && condition.Of(worst.GetType()).IsSymptomOf(condition.AutoscalerLimited) {
+		return true
+	}
 	if family := familyOf(c); family != "" {
 		return hasFamily(family) || slices.Contains(condition.Of(worst.GetType()).ProlongedBy, family)
 	}

@@ -121,6 +121,7 @@ func (m *machine) baseline() inventory.Baseline {
 // advanceRollout has the transitions of a rollout that is in progress.
 func (m *machine) advanceRollout() {
 	m.recordPeakSize()
+	m.recordErrors()
 	decision := m.decide()
 	switch decision.Verdict {
 	case Bad:
@@ -145,6 +146,7 @@ func (m *machine) advanceRollout() {
 // guardSuspended rejects a release that fails its clients while the rollout waits for an operator. A droplet that fails its health check
 // gets no requests, and is left to healing.
 func (m *machine) guardSuspended() {
+	m.recordErrors()
 	m.step.Decision = m.judgeTraffic()
 	if m.step.Decision.Verdict == Bad {
 		m.reject(m.step.Decision)

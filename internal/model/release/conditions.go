@@ -57,8 +57,12 @@ func GroupConditions(st *inventory.State, p *inventory.Pool, now time.Time) (all
 const suspectTime = time.Hour
 
 // EndedInOutage reports whether a rollout completed with most requests failing, as a rollback or although they succeeded before it.
+// For a rollback it is enough that clients fare worse.
 func EndedInOutage(r *inventory.Rollout) bool {
-	return r.Phase == inventory.RolloutComplete && r.Guard != nil && r.Guard.IsOutage
+	if r.Phase != inventory.RolloutComplete || r.Guard == nil {
+		return false
+	}
+	return r.Guard.IsOutage || r.Guard.IsRegression
 }
 
 // IsSuspect reports whether a rollout has recently EndedInOutage. Nodes then report its pool's requests, even if they succeed.
@@ -78,6 +82,9 @@ func MayBeSiteDown(st *inventory.State, r *inventory.Rollout, now time.Time) boo
 		return false
 	}
 	report := verdict.ReportOf(st, r.Pool)
+	if r.Guard.IsRegression && report.Ratio() >= verdict.Health.Ratio {
+		return true
+	}
 	return report.Requests == 0 || report.Ratio() >= verdict.Gross.Ratio
 }
 
@@ -102,6 +109,10 @@ func hasSourceNoWayBack(st *inventory.State, p *inventory.Pool) bool {
 
 // SiteDownMessage describes a rollout that EndedInOutage.
 func SiteDownMessage(r *inventory.Rollout) string {
+	if r.Guard.IsRegression {
+		return fmt.Sprintf("generation %d of pool %s is in service, and fails requests that generation %d did not: %s",
+			r.Generation, r.Pool, r.Generation-1, r.Guard.Message)
+	}
 	return fmt.Sprintf("generation %d of pool %s is in service, and fails most of its requests: %s", r.Generation, r.Pool, r.Guard.Message)
 }
 

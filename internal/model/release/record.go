@@ -14,5 +14,7 @@ func RecordOf(r judge.Result) *inventory.GuardResult {
 	case r.Verdict == judge.Bad, r.Failing != judge.NotFailing:
 		stored = inventory.VerdictFailed
 	}
-	return &inventory.GuardResult{Verdict: stored, Basis: r.Basis, Message: r.Message, IsOutage: r.Failing == judge.Down}
+	return &inventory.GuardResult{
+		Verdict: stored, Basis: r.Basis, Message: r.Message, IsOutage: r.Failing == judge.Down, IsRegression: r.Failing == judge.Regressed,
+	}
 }

@@ -83,7 +83,11 @@ func (m *machine) judgeServing() Decision {
 	if m.isRollingBack() || !m.isAnyOldUp() {
 		rules.Role = judge.Reported
 	}
-	result := judge.Change(m.Watch.evidence(), rules, m.Now)
+	evidence := m.Watch.evidence()
+	if m.isRollingBack() {
+		evidence.Rollback = new(m.Rollout.Errors)
+	}
+	result := judge.Change(evidence, rules, m.Now)
 
 	if rules.Role == judge.Reported && !rules.IsRepair && !m.IsFrozen {
 		if withKept, doesDiffer := m.judgeWayBack(result); doesDiffer {

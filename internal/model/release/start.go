@@ -47,6 +47,7 @@ func (s start) writes() Writes {
 	if s.mayBeStale() {
 		r.RecoveredRelease = running.Compare(s.st, s.next).Release()
 	}
+	r.Errors = s.firstErrors(r.Baseline, ended)
 	r.IsStableBroken = s.isStableBroken(r)
 	s.markOutdated(r)
 

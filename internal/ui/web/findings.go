@@ -157,7 +157,8 @@ func groupSimilar(all []*card) (groups []*card) {
 
 // advise gives a card its buttons and links, and the fixes that they do not replace.
 func (c cluster) advise(k *card, suspect *pb.Rollout) {
-	if isBlameless(suspect, k) {
+	keepsRelease := k.Condition.GetParameters()[condition.ParameterKeepRelease] != ""
+	if keepsRelease || isBlameless(suspect, k) {
 		suspect = nil
 	}
 	for _, f := range k.All() {
@@ -170,7 +171,8 @@ func (c cluster) advise(k *card, suspect *pb.Rollout) {
 		isReplaced := guideOf(f).ReplacesFix && len(buttons)+len(links) > 0 && !c.cannotStart(f)
 		isGiven := slices.ContainsFunc(k.Fixes, func(given string) bool { return strings.Contains(given, f.Fix) })
 		isSecondBest := len(k.Buttons)+len(k.Fixes) > 0 && f.ID != k.ID && k.HasBetterFix(f)
-		isNeedless := isReplaced || isGiven || isSecondBest
+		isOnlyAdvice := keepsRelease && f.ID == k.ID
+		isNeedless := (isReplaced && !isOnlyAdvice) || isGiven || isSecondBest
 		if f.Fix != "" && !isNeedless {
 			k.Fixes = append(k.Fixes, f.Fix)
 		}

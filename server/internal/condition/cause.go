@@ -36,13 +36,22 @@ func addCause(st *inventory.State, p *inventory.Pool, c *inventory.Condition, pr
 	if isBlameless && isFailedTrial(st, p, cause) {
 		cause = inventory.Condition{}
 	}
+	if cause.Type == "" {
+		cause = cloudCause(st, p, problems)
+	}
 
 	check, result := describeFailedCheck(st, p)
 	isCrashing := cause.Type == condition.DropletCrashLoop
 	if isCrashing { // that is why the check fails
 		check = ""
 	}
-	c.Message = prose.Sentences(c.Message, check, problem.WithoutPool(cause.Message, p.Name))
+	why := problem.WithoutPool(cause.Message, p.Name)
+	if cause.Type == condition.AutoscalerLimited { // overloaded droplets fail their check too
+		c.Message = prose.Sentences(c.Message, why, check)
+		keepRelease(c)
+	} else {
+		c.Message = prose.Sentences(c.Message, check, why)
+	}
 	remedy := cause.Fix
 	if healthcheck.IsRateLimited(result) && !isCrashing { // new droplets would soon fail in the same way
 		remedy = healthcheck.Fix(result)
@@ -82,7 +91,7 @@ func describeRecentDeploy(st *inventory.State, p *inventory.Pool, now time.Time)
 	return describeGeneration(g) + " was deployed at " + prose.Time(g.Created)
 }
 
-// adviseOnRelease replaces a problem's fix with the command that undoes a recent deploy, or a rollback that fails.
+// adviseOnRelease replaces a problem's fix with the best one after a recent deploy, or after a rollback that fails.
 func adviseOnRelease(st *inventory.State, p *inventory.Pool, c *inventory.Condition, now time.Time) {
 	g := recentGeneration(st, p, now)
 	r := release.CurrentRollout(st, p)
@@ -91,7 +100,7 @@ func adviseOnRelease(st *inventory.State, p *inventory.Pool, c *inventory.Condit
 		return
 	}
 	if g.Trigger == inventory.TriggerTemplate && release.LastGood(st, r) != nil {
-		c.Fix = adviseRollback(st, p, c.Fix)
+		adviseOnDeploy(st, p, c)
 		return
 	}
 
@@ -139,9 +148,7 @@ func hasIdleRelease(st *inventory.State, p *inventory.Pool) bool {
 	if run.State != inventory.ReleasePending && !run.Since.Before(g.Created) {
 		return false
 	}
-	return !slices.ContainsFunc(st.PoolDroplets(p.Name), func(d *inventory.Droplet) bool {
-		return release.IsNew(st, r, d) && (d.Phase == inventory.Serving || !d.Served.IsZero())
-	})
+	return !release.HasNewServed(st, r)
 }
 
 // isFailedTrial reports whether a condition only says that the droplets of a pool's latest generation do not start.

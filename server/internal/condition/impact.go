@@ -2,6 +2,7 @@ package condition
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/problem"
 	"github.com/doproxy/doproxy/internal/model/prose"
+	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -75,7 +77,23 @@ func (m *impact) describePool(p *inventory.Pool) string {
 	case p.Worker:
 		return "workers are running"
 	}
-	return m.ofEntries()
+
+	entries := m.ofEntries()
+	if entries != clientsAreServed {
+		return entries
+	}
+	return cmp.Or(describeResponses(m.st, p), entries)
+}
+
+// describeResponses says what speaks against "clients are served" although it is too little for an outage, or returns "".
+func describeResponses(st *inventory.State, p *inventory.Pool) string {
+	if report := verdict.ReportOf(st, p.Name); report.Ratio() >= verdict.Health.Ratio && report.Failures > 0 {
+		return report.Counts().String()
+	}
+	if percent := verdict.AbandonmentOf(st, p.Name).Percent; float64(percent) >= 100*verdict.Health.Ratio {
+		return fmt.Sprintf("%d%% of clients give up waiting", percent)
+	}
+	return ""
 }
 
 func (m *impact) describeCluster() string {
@@ -97,6 +115,11 @@ func (m *impact) describeCluster() string {
 	}
 	if !slices.ContainsFunc(sites, func(p *inventory.Pool) bool { return hasHealthyServer(m.st, p) }) {
 		return noKnownOutage
+	}
+	for _, p := range sites {
+		if failures := describeResponses(m.st, p); failures != "" {
+			return "in pool " + p.Name + ", " + failures
+		}
 	}
 	return entries
 }

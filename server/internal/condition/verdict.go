@@ -21,6 +21,9 @@ func Problems(st *inventory.State, local []inventory.Condition, now time.Time) [
 		if c.Type == inventory.EventNodeDrained && isRetiring(st, c.Node) { // load_balancer.changing reports it
 			return true
 		}
+		if hasRollbackEnded(st, c, now) {
+			return true
+		}
 		_, isSymptom := condition.CauseOf(c, active)
 		return isSymptom && !condition.Of(c.Type).Has(condition.ClientImpact)
 	})
