@@ -101,8 +101,9 @@ func hasRollbackEnded(st *inventory.State, c inventory.Condition, now time.Time)
 		return false
 	}
 	return !slices.ContainsFunc(st.PoolDroplets(c.Pool), func(d *inventory.Droplet) bool {
-		isRejected := d.Phase == inventory.Serving && !release.IsNew(st, r, d)
-		return isRejected || isFailingInService(st, d)
+		isRejected := release.IsInProgress(r) && !release.IsNew(st, r, d)
+		servesRejected := isRejected && d.Phase == inventory.Serving
+		return servesRejected || isFailingInService(st, d)
 	})
 }
 
