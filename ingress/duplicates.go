@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/doproxy/doproxy/internal/model/lostnode"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -34,7 +35,7 @@ func (p *pass) reportDuplicates() {
 				name, d.Node, strings.Join(same, " and "))
 			fix := "on the clone, run `doproxy-node-setup && systemctl restart doproxy`"
 			if p.State.Nodes.Get(d.Node) == nil {
-				fix += fmt.Sprintf(", or, if %s is permanently gone, `doproxy node delete %[1]s`", d.Node)
+				fix += fmt.Sprintf(", or, if %s is permanently gone, %s", d.Node, lostnode.Removal(p.State, d.Node))
 			}
 			p.condition("node "+name+" duplicate of "+d.Node, EventDuplicateNode, name, message).Fix = fix
 		}

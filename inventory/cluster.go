@@ -247,6 +247,8 @@ type Member struct {
 	// NeverLead and NoCloud are the node's settings never_lead and no_cloud.
 	NeverLead bool `json:"never_lead,omitempty"`
 	NoCloud   bool `json:"no_cloud,omitempty"`
+	// Store is the node's setting store, "raft" or "etcd". Older versions omit it.
+	Store string `json:"store,omitempty"`
 	// LaunchedAs is the node's setting etcd.launched_as.
 	LaunchedAs string `json:"launched_as,omitempty"`
 	// Size is that of the node's droplet. Only a node with LaunchedAs records it, because its cluster has no Machines.

@@ -317,7 +317,8 @@ type Node struct {
 	VariantFigures map[string]map[string]VariantFigures `json:"variant_figures,omitempty"`
 	// PoolErrors has this node's rates for the pools that have an incident, of which any node fails more than 1% of the requests, or that
 	// some nodes reach and others do not. They cover about 10 seconds, or longer with little traffic. The sum over the nodes is the pool's
-	// error rate. A rate is rewritten when it changes by a quarter. A pool whose clients abandon requests has an entry too.
+	// error rate. A rate is rewritten when it changes by a quarter, or a failing pool's percentage changes. A pool whose clients abandon
+	// requests has an entry too.
 	PoolErrors map[string]ErrorRate `json:"pool_errors,omitempty"`
 	// FailingDroplets names up to 100 droplets that fail most of this node's requests.
 	FailingDroplets []string `json:"failing_droplets,omitempty"`
@@ -362,6 +363,8 @@ type ErrorRate struct {
 	Abandoned float64 `json:"abandoned,omitempty"`
 	// Failures is the number of failed requests behind the rates. Older versions omit it.
 	Failures int64 `json:"failures,omitempty"`
+	// Burst is the number of all failures since the pool last served well, while they are few and close together. Older versions omit it.
+	Burst int64 `json:"burst,omitempty"`
 	// LatestRequests and LatestFailures are the counts of about the last 10 seconds. They are set only until a pool has recovered.
 	LatestRequests int64 `json:"latest_requests,omitempty"`
 	LatestFailures int64 `json:"latest_failures,omitempty"`

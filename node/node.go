@@ -32,7 +32,7 @@ type Identity struct {
 	Region                              string   // where the node is; empty is not known
 	URLs                                []string // at which its HAProxy takes clients
 	PeerAddress, PeerKey                string   // see inventory.Member
-	LaunchedAs                          string   // see inventory.Member
+	Store, LaunchedAs                   string   // see inventory.Member
 	NeverLead, NoCloud                  bool     // see inventory.Member
 }
 

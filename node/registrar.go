@@ -129,6 +129,7 @@ func (r *Registrar) member(state *inventory.State) (self inventory.Member, isNew
 	}
 	self.PeerAddress, self.PeerKey = r.o.Self.PeerAddress, r.o.Self.PeerKey
 	self.NeverLead, self.NoCloud = r.o.Self.NeverLead, r.o.Self.NoCloud
+	self.Store = r.o.Self.Store
 	self.LaunchedAs = r.o.Self.LaunchedAs
 	self.Region = cmp.Or(r.region, self.Region)
 	return self, known == nil || self != *known

@@ -8,11 +8,12 @@ import (
 
 	"github.com/doproxy/doproxy/fleet"
 	"github.com/doproxy/doproxy/fleet/autoscale"
+	"github.com/doproxy/doproxy/internal/model/lostnode"
 	"github.com/doproxy/doproxy/inventory"
 )
 
 // report notes which conditions stand after a decision.
-func (p *pool) report(record *inventory.Pool) {
+func (p *pool) report(st *inventory.State, record *inventory.Pool) {
 	p.conditions = nil
 	add := func(kind inventory.EventType, message, fix string, parameters map[string]string) {
 		p.conditions = append(p.conditions, inventory.Condition{
@@ -31,7 +32,7 @@ func (p *pool) report(record *inventory.Pool) {
 			"see doproxy status, and the agent's log on that node", map[string]string{"nodes": strings.Join(p.measurement.late, ",")})
 	} else if silent := p.measurement.silent; followsLoad && len(silent) > 0 {
 		add(EventMissingSample, strings.Join(silent, ", ")+" is unresponsive, and its HAProxy may still be serving: scale-in is suspended",
-			"start its agent, or doproxy node delete "+silent[0], map[string]string{"nodes": strings.Join(silent, ",")})
+			lostnode.Fix(st, silent[0]), map[string]string{"nodes": strings.Join(silent, ",")})
 	}
 	if failed := p.measurement.failedMetric(); failed != nil {
 		add(EventMissingMetric, "the metric "+failed.Metric+" is unavailable, so scale-in is suspended: "+failed.Error,

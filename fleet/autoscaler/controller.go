@@ -61,7 +61,7 @@ func (c *controller) plan(v control.View) control.Plan {
 			plan.Calls = append(plan.Calls, p.external.follow(c, v, sized)...)
 			if p.decide(v, sized, held[record.Name]) {
 				decided = p
-				p.report(record)
+				p.report(s, record)
 				c.Metrics.set(record.Name, &p.decision)
 			}
 			plan.Report.Conditions = append(plan.Report.Conditions, p.conditions...)

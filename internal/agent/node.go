@@ -112,7 +112,7 @@ func identity(cfg *config.Config, version string) node.Identity {
 		Name: cfg.Node, Version: version, Supervisor: cfg.Supervisor, Droplet: cfg.Advertise.Droplet,
 		PublicIPv4: cfg.Advertise.PublicIPv4, PublicIPv6: cfg.Advertise.PublicIPv6, PrivateIPv4: cfg.Advertise.PrivateIPv4,
 		Region: cfg.Advertise.Region, SSHHostKey: sshHostKey(cfg), NeverLead: cfg.NeverLead, NoCloud: cfg.NoCloud,
-		LaunchedAs: cfg.LaunchedEtcd(),
+		Store: cfg.Store, LaunchedAs: cfg.LaunchedEtcd(),
 	}
 	for _, bind := range cfg.HAProxy.Binds {
 		scheme := "http"

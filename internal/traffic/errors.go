@@ -88,6 +88,7 @@ func (c *Collector) errorRates(state *inventory.State, now time.Time) map[string
 		}
 		if isElevated(rate) { // a request that hung counts one period after it is logged
 			rate.Paths = c.paths.since(pool, verdict.Health.Judge(w.all, now).Start.Add(-2*minPeriod))
+			rate.Burst = verdict.CountBurst(w.all, now)
 		}
 		if last := c.reported[pool]; isSimilar(rate, last) && hasMainPath(last.Paths, rate.Paths) {
 			rate = last
@@ -137,6 +138,11 @@ func isElevated(r inventory.ErrorRate) bool { return verdict.Report(r).Ratio() >
 // isSimilar reports whether two rates are close, and lead to the same verdicts.
 func isSimilar(now, last inventory.ErrorRate) bool {
 	a, b := verdict.Report(now), verdict.Report(last)
+	// The message about a failing pool has its percentage.
+	isFigureStale := a.IsBad(verdict.Health) && math.Round(100*a.Ratio()) != math.Round(100*b.Ratio())
+	if isFigureStale || a.Burst != b.Burst {
+		return false
+	}
 	return isElevated(now) == isElevated(last) && a.IsBad(verdict.Health) == b.IsBad(verdict.Health) && a.Latest() == b.Latest() &&
 		isClose(a.Requests, b.Requests) && isClose(a.AppErrors, b.AppErrors) && isClose(a.ProxyErrors, b.ProxyErrors) &&
 		isClose(a.CutOff, b.CutOff) && isClose(a.Abandoned, b.Abandoned) &&

@@ -120,3 +120,11 @@ func TestRatesTellKindsOfFailuresApart(t *testing.T) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
+
+func TestPercentageOfAFailingPoolIsCurrent(t *testing.T) {
+	last := inventory.ErrorRate{Requests: 10, AppErrors: 8.7, Failures: 87}
+	now := inventory.ErrorRate{Requests: 10, AppErrors: 10, Failures: 100}
+	if isSimilar(now, last) {
+		t.Error("got that the report of 87% stays at 100%, want a new report")
+	}
+}

@@ -102,5 +102,5 @@ func reportNoQuorum(p *draft.Pool, droplets []string) {
 		"%s stopped reporting, and %s HAProxy may see %s as healthy: %s not replaced, although down on the reporting nodes",
 		strings.Join(unresponsive, ", "),
 		text.Plural(len(unresponsive), "its", "their"), text.FirstNames(droplets), text.Plural(len(droplets), "it is", "they are")))
-	raised.Fix = text.UnresponsiveFix(unresponsive)
+	raised.Fix = text.UnresponsiveFix(p.View.State, unresponsive)
 }

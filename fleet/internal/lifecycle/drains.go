@@ -44,7 +44,7 @@ func (pr *poolReconciler) reportBlockedDrains() {
 		"%s stopped reporting, and %s HAProxy may still be serving: %s %s until %s at the latest", strings.Join(w.nodes, ", "),
 		text.Plural(len(w.nodes), "its", "their"),
 		text.FirstNames(w.droplets), text.Plural(len(w.droplets), "drains", "drain"), w.until.UTC().Format("15:04:05Z")))
-	raised.Fix = text.UnresponsiveFix(w.nodes)
+	raised.Fix = text.UnresponsiveFix(pr.view.State, w.nodes)
 	raised.Parameters = map[string]string{condition.ParameterNodes: strings.Join(w.nodes, ",")}
 }
 

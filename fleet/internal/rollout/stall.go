@@ -56,7 +56,8 @@ func explainStall(p *draft.Pool, o Obstacles) (why, fix string) {
 	case pool.Reason != "":
 		return "creates are in backoff: " + pool.Reason, cmp.Or(pool.BackoffFix(), "fix the cause")
 	case len(o.UnresponsiveNodes) > 0:
-		return strings.Join(o.UnresponsiveNodes, ", ") + " stopped reporting, which delays draining", text.UnresponsiveFix(o.UnresponsiveNodes)
+		return strings.Join(o.UnresponsiveNodes, ", ") + " stopped reporting, which delays draining",
+			text.UnresponsiveFix(p.View.State, o.UnresponsiveNodes)
 	case (o.Limit != "" || o.DeferredRemovals > 0) && undeletable != nil:
 		return fmt.Sprintf("DigitalOcean does not delete %s (%s), and %s", undeletable.Name, p.View.Deletion(undeletable.ID).Failure,
 			cmp.Or(o.Limit, "limits.leave_percent is reached")), "fix the cause, or raise the limit with `doproxy apply`"

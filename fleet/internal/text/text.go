@@ -2,9 +2,9 @@
 package text
 
 import (
-	"fmt"
-
+	"github.com/doproxy/doproxy/internal/model/lostnode"
 	"github.com/doproxy/doproxy/internal/model/prose"
+	"github.com/doproxy/doproxy/inventory"
 )
 
 // Advice for a limit that is reached.
@@ -27,8 +27,8 @@ func Plural(n int, one, many string) string {
 }
 
 // UnresponsiveFix is the advice for unresponsive nodes.
-func UnresponsiveFix(nodes []string) string {
-	return fmt.Sprintf("start the agent there, or run `doproxy node delete %s` if the node is permanently gone", nodes[0])
+func UnresponsiveFix(st *inventory.State, nodes []string) string {
+	return "start the agent there; if the node is permanently lost: " + lostnode.Removal(st, nodes[0])
 }
 
 // Address formats an IP address, or returns "" for the zero value.

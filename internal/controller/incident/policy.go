@@ -78,9 +78,9 @@ func newIncident(st *inventory.State, key string, c inventory.Condition, since t
 	return &inventory.Incident{ID: id, Condition: c, Severity: condition.SeverityOf(c.Type).String()}
 }
 
-// withCommand returns a fix that has a command, as that of every notification does.
+// withCommand returns a fix that has a command or a link, as that of every notification does.
 func withCommand(fix string) string {
-	if strings.Contains(fix, "`") {
+	if strings.Contains(fix, "`") || strings.Contains(fix, "https://") {
 		return fix
 	}
 	return strings.TrimPrefix(fix+"; see `doproxy status`", "; ")

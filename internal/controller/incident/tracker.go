@@ -64,13 +64,22 @@ func (t *tracker) plan(v control.View) control.Plan {
 	}
 	active, keys := groupByKey(t.sources.Problems())
 	open, conditions := map[string]bool{}, sync.OnceValue(t.sources.Conditions)
+	var ongoing []*inventory.Incident
 	for i := range v.State.Incidents.Values() {
 		open[i.Condition.Key] = true
 		plan.Groups = append(plan.Groups, t.update(v, i, active, conditions)...)
+		// An outage that only awaits traffic to resolve must not hide other problems.
+		if !i.IsSilenced && t.seen[i.Condition.Key].absence(v.Now) < resolveDelay {
+			ongoing = append(ongoing, i)
+		}
 	}
 	for _, key := range keys {
-		if !open[key] {
-			plan.Groups = append(plan.Groups, t.openIfDue(v, key, active)...)
+		if open[key] {
+			continue
+		}
+		if i, g := t.openIfDue(v, key, active[key], ongoing); i != nil {
+			plan.Groups = append(plan.Groups, g)
+			ongoing = append(ongoing, i)
 		}
 	}
 	maps.DeleteFunc(t.seen, func(key string, s *sighting) bool { return !open[key] && s.absence(v.Now) > maxPoolDelay })
@@ -182,23 +191,30 @@ func mayPersist(v control.View, c inventory.Condition, active map[string][]inven
 	return active[keyOf(inventory.Condition{Type: inventory.EventPoolEmpty, Pool: c.Pool})] != nil
 }
 
-// openIfDue opens an incident for conditions that have lasted long enough, if any webhook would get it.
-func (t *tracker) openIfDue(v control.View, key string, active map[string][]inventory.Condition) []control.Group {
-	s, c := t.observe(key, v.Now), active[key][0]
+// openIfDue opens an incident for conditions that have lasted long enough, if any webhook would get it and has none for its cause.
+// It returns the incident and its writes, or nil.
+func (t *tracker) openIfDue(
+	v control.View, key string, active []inventory.Condition, ongoing []*inventory.Incident,
+) (*inventory.Incident, control.Group) {
+	s, c := t.observe(key, v.Now), active[0]
 	if s.duration() < startDelay(c.Type) || isSilenced(v, c) {
-		return nil
+		return nil, control.Group{}
 	}
-	i := newIncident(v.State, key, summarize(active[key]), s.start().Add(v.WallAhead))
+	i := newIncident(v.State, key, summarize(active), s.start().Add(v.WallAhead))
 	e := startedEvent(i, ulid.Make().String(), v.Now.Add(v.WallAhead))
 	if !slices.ContainsFunc(v.State.Settings.Webhooks(), func(w inventory.Webhook) bool {
 		return webhook.Wants(&w, &e) && v.State.Webhooks.Get(w.Name) != nil // delivery has started
 	}) {
-		return nil
+		return nil, control.Group{}
 	}
+	if isCovered(v, i, ongoing) {
+		return nil, control.Group{}
+	}
+
 	s.requests = verdict.Unknown
 	g := t.record(e)
 	g.Writes.Add(inventory.Put(t.keys, i))
-	return []control.Group{g}
+	return i, g
 }
 
 // record returns a transaction that writes an event. The journal is best effort, so it only prunes these events.

@@ -57,7 +57,7 @@ var capacityTypes = []Entry{
 	{
 		Type: AutoscalerMissingSample, Kind: Condition, Severity: Warning,
 		Meaning:    "A node sends no load samples, so scale-in is suspended.",
-		Fix:        "Start its agent, or run doproxy node delete NODE if it is permanently gone.",
+		Fix:        "Start its agent, or remove the node as for node.silent.",
 		Parameters: []string{ParameterNodes},
 		Family:     Machine,
 		Guide:      Guide{Links: []Link{ToNodes}},

@@ -201,7 +201,7 @@ var dropletTypes = []Entry{
 	{
 		Type: DrainWaiting, Kind: Condition, Severity: Warning,
 		Meaning:    "Deletions wait up to policy.drain_deadline because an unresponsive node may still route to the droplets.",
-		Fix:        "Start its agent, or run doproxy node delete NODE if it is permanently gone.",
+		Fix:        "Start its agent, or remove the node as for node.silent.",
 		Parameters: []string{ParameterNodes},
 		Family:     Machine,
 		Guide:      Guide{Links: []Link{ToNodes}},

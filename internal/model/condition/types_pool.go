@@ -9,6 +9,7 @@ const PoolRequestsAbandoned inventory.EventType = "pool.requests_abandoned"
 const (
 	PoolCheckFailing    inventory.EventType = "pool.check_failing"
 	PoolDiverged        inventory.EventType = "pool.diverged"
+	PoolFewErrors       inventory.EventType = "pool.few_errors"
 	PoolMissing         inventory.EventType = "pool.missing"
 	PoolPullRejected    inventory.EventType = "pool.pull_rejected"
 	PoolStopped         inventory.EventType = "pool.stopped"
@@ -119,6 +120,13 @@ var poolTypes = []Entry{
 		Paging:     Paging{Outage: PoolOutage, NeedsAction: true},
 		Guide:      Guide{Links: []Link{ToErrors, ToDroplets}, Actions: []Action{Undo}, ReplacesFix: true},
 		StateNote:  "failing",
+	},
+	{
+		Type: PoolFewErrors, Kind: Condition, Severity: Warning,
+		Meaning: "Fewer than 10 requests have failed, within a minute and at one path other than the home page.",
+		Fix:     "See doproxy logs.",
+		Family:  Application,
+		Guide:   Guide{Links: []Link{ToErrors, ToLogs}},
 	},
 	{
 		Type: inventory.EventPoolMaintenance, Kind: Condition, Severity: Warning,

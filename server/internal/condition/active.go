@@ -3,14 +3,19 @@ package condition
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/condition"
-	"github.com/doproxy/doproxy/internal/model/launchedetcd"
+	"github.com/doproxy/doproxy/internal/model/lostnode"
+	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/model/running"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
+
+// failoverLead is how long a failover may precede the leader's record that the node is unresponsive.
+const failoverLead = time.Minute
 
 // Active returns a state's conditions. If the store is unreachable it returns only that, because the others may be stale.
 func Active(st *inventory.State) []inventory.Condition {
@@ -40,19 +45,26 @@ func Active(st *inventory.State) []inventory.Condition {
 func unresponsiveNodes(st *inventory.State) (out []inventory.Condition) {
 	for _, name := range slices.Sorted(st.Members.Keys()) {
 		if st.Nodes.Get(name) == nil && !isRetiring(st, name) {
+			m := st.Members.Get(name)
 			out = append(out, inventory.Condition{Key: string(condition.NodeSilent) + " " + name, Type: condition.NodeSilent, Node: name,
-				Since: st.Members.Get(name).Silent, Message: "this load balancer is unresponsive",
-				Fix: "check its agent with `systemctl status doproxy`; if the node is permanently lost: " + lostNodeFix(st.Members.Get(name))})
+				Since: m.Silent, Message: prose.Sentences("this load balancer is unresponsive", describeFailover(st, m)), Fix: lostnode.Fix(st, name)})
 		}
 	}
 	return out
 }
 
-func lostNodeFix(m *inventory.Member) string {
-	if m.LaunchedAs != "" {
-		return launchedetcd.ReplaceFix(m.LaunchedAs)
+// describeFailover says where the reserved IPs of an unresponsive node have gone, or returns "".
+func describeFailover(st *inventory.State, m *inventory.Member) string {
+	var moves []string
+	for a := range st.Assignments.Values() {
+		hasMoved := a.From == m.Name && a.Node != m.Name && !a.Verified.IsZero()
+		isOfThisOutage := !m.Silent.IsZero() && m.Silent.Sub(a.Since) < failoverLead
+		if hasMoved && isOfThisOutage {
+			moves = append(moves, "the reserved IP "+a.Address.String()+" has moved to "+a.Node)
+		}
 	}
-	return "`doproxy cluster member delete " + m.Name + "`, or with etcd `doproxy node delete " + m.Name + "`"
+	slices.Sort(moves)
+	return prose.Sentences(moves...)
 }
 
 // isRetiring reports whether the leader is removing a node that was still responsive when its drain began.

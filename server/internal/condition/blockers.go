@@ -2,6 +2,7 @@ package condition
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"time"
 
@@ -188,13 +189,27 @@ func CloudBlockers(st *inventory.State) []inventory.Condition {
 	return append(all, cloudFailure(st)...)
 }
 
+const cloudStatusPage = "DigitalOcean's status page, https://status.digitalocean.com"
+
+// serverErrorStatus finds a 5xx status in Report.CloudError, which is stored only as text. It selects nothing but the wording.
+var serverErrorStatus = regexp.MustCompile(`\bstatus (5\d\d)\b`)
+
 // cloudFailure returns a condition if the leader's calls to DigitalOcean fail.
 func cloudFailure(st *inventory.State) []inventory.Condition {
 	if st.Report == nil || st.Report.CloudError == "" {
 		return nil
 	}
-	return []inventory.Condition{{Key: string(inventory.EventCloudUnavailable), Type: inventory.EventCloudUnavailable,
-		Message: "the leader cannot list resources at DigitalOcean: " + st.Report.CloudError}}
+
+	c := inventory.Condition{
+		Key: string(inventory.EventCloudUnavailable), Type: inventory.EventCloudUnavailable,
+		Message: "the leader cannot list resources at DigitalOcean: " + st.Report.CloudError + ". Scaling, healing and failover may wait",
+		Fix:     "check the leader's connection to DigitalOcean, and " + cloudStatusPage,
+	}
+	if status := serverErrorStatus.FindStringSubmatch(st.Report.CloudError); status != nil {
+		c.Message = "DigitalOcean's API returns " + status[1] + ". Scaling, healing and failover wait"
+		c.Fix = "see " + cloudStatusPage
+	}
+	return []inventory.Condition{c}
 }
 
 // missingTokens returns a condition for each node that could not manage the cluster's resources as its leader.

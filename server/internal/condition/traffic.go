@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
@@ -50,9 +51,7 @@ func OfTraffic(st *inventory.State, p *inventory.Pool, now time.Time) *inventory
 	case serving == unhealthy && !reach.servesAllClients():
 		return found(inventory.EventPoolDown, reach.describeOutage(noun), cmp.Or(reach.fix(noun), inspect))
 	case isFailing:
-		how, logs := describeFailures(p, rate)
-		how += verdict.DescribePaths(verdict.ReportedPaths(st, p.Name))
-		return found(inventory.EventPoolErrors, fmt.Sprintf("%.0f%% of requests fail %s", 100*rate.Ratio(), how), "see `"+logs+"`")
+		return found(describeErrors(st, p, rate))
 	case serving == unhealthy:
 		return found(inventory.EventPoolDegraded, reach.describeDetour(noun), reach.fix(noun))
 	case unhealthy > 0:
@@ -83,7 +82,20 @@ func inspectFix(p *inventory.Pool, serving int32) string {
 	return "check the application on the " + serverNoun(p) + "s"
 }
 
-// describeFailures says how most of a pool's failed requests have failed, and returns the command that lists them.
+// describeErrors returns the condition of a pool whose failures reach the threshold.
+func describeErrors(st *inventory.State, p *inventory.Pool, r verdict.Report) (kind inventory.EventType, message, fix string) {
+	how, logs := describeFailures(p, r)
+	fix = "see `" + logs + "`"
+	if b, isBurst := verdict.BurstOf(st, p.Name); isBurst {
+		return condition.PoolFewErrors, fmt.Sprintf("%d requests to %s have failed %s", b.Failures, b.Path, how), fix
+	}
+
+	counts := r.Counts()
+	message = fmt.Sprintf("%.0f%% of requests fail %s (%d of %d)", 100*r.Ratio(), how, counts.Failures, counts.Requests)
+	return inventory.EventPoolErrors, message + verdict.DescribePaths(verdict.ReportedPaths(st, p.Name)), fix
+}
+
+// describeFailures says how most of a pool's failed requests have failed, and returns the command that tells most about why.
 func describeFailures(p *inventory.Pool, r verdict.Report) (how, logs string) {
 	logs = "doproxy logs --pool " + p.Name
 	isOfProxy := r.ProxyErrors > r.AppErrors
@@ -96,6 +108,8 @@ func describeFailures(p *inventory.Pool, r verdict.Report) (how, logs string) {
 		return "with 5xx from the load balancers", logs // older nodes do not tell abandoned requests apart, which are logged without a 5xx
 	case 2*r.CutOff > r.AppErrors:
 		return "because the application cuts off its responses", logs
+	case p.Template.Container != nil:
+		return "with 5xx from the application", "doproxy logs --app --pool " + p.Name
 	}
 	return "with 5xx from the application", logs + " --status 5xx"
 }

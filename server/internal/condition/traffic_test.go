@@ -22,8 +22,8 @@ func TestFailedRequestsAreNamedByWhatWasSeen(t *testing.T) {
 		st := newGroup()
 		st.Droplets.Set("shop-0", &inventory.Droplet{Name: "shop-0", Pool: "shop", Phase: inventory.Serving})
 		st.Nodes.Set("lb-1", &inventory.Node{Name: "lb-1", HAProxy: "running", PoolErrors: map[string]inventory.ErrorRate{"shop": rate}})
-		if got := OfTraffic(st, st.Pools.Get("shop"), time.Now()).Message; got != want {
-			t.Errorf("%s: got %q, want %q", rates, got, want)
+		if got := OfTraffic(st, st.Pools.Get("shop"), time.Now()).Message; got != want+" (90 of 100)" {
+			t.Errorf("%s: got %q, want %q and its counts", rates, got, want)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/eligibility"
+	"github.com/doproxy/doproxy/internal/model/lostnode"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/server/internal/phrase"
 )
@@ -29,18 +30,18 @@ func nodeAlive(node string) error {
 		Metadata: map[string]string{"node": node}}
 }
 
-func nodeUnresponsive(nodes ...string) error {
+func nodeUnresponsive(st *inventory.State, nodes ...string) error {
 	return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonNodeSilent, Claim: api.NothingChanged, Subject: api.NodeName(nodes[0]),
 		Message: "the agent is unresponsive on " + phrase.List(nodes),
 		Metadata: map[string]string{"node": strings.Join(nodes, ","), "fix": "start it there (`systemctl start doproxy`), or name the " +
 			"other nodes\n" +
-			"if the node is permanently gone: `doproxy node delete " + nodes[0] + "`"}}
+			"if the node is permanently gone: " + lostnode.Removal(st, nodes[0])}}
 }
 
 // restartInProgress rejects a restart while another node restarts.
-func restartInProgress(m *inventory.Member) error {
+func restartInProgress(st *inventory.State, m *inventory.Member) error {
 	state := "has not finished its restart"
-	fix := fmt.Sprintf("wait for it (doproxy node list); if it is permanently gone: doproxy node delete %s", m.Name)
+	fix := "wait for it (doproxy node list); if it is permanently gone: " + lostnode.Removal(st, m.Name)
 	if !m.Drained.IsZero() {
 		state = "is drained for its restart"
 		fix = fmt.Sprintf("wait for it; if the restart was abandoned: doproxy node undrain %s", m.Name)

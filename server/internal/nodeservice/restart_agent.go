@@ -45,12 +45,12 @@ func (s *Service) RestartAgent(ctx context.Context, req *pb.RestartAgentRequest)
 		}
 		switch {
 		case n == nil:
-			return d, nodeUnresponsive(name)
+			return d, nodeUnresponsive(st, name)
 		case n.Supervisor == "":
 			return d, noSupervisor(name)
 		}
 		if other := st.OtherRestarting(name, now); other != nil {
-			return d, restartInProgress(other)
+			return d, restartInProgress(st, other)
 		}
 		if !st.IsRestarting(member, now) {
 			if err := s.guardReplacement(st, &d.Txn); err != nil {

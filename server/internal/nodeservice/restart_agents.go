@@ -146,13 +146,13 @@ func (s *Service) restartSteps(st *inventory.State, names []string, now time.Tim
 	case len(names) == 0:
 		return nil, apierror.ErrNotReady
 	case len(silent) > 0:
-		return nil, nodeUnresponsive(silent...)
+		return nil, nodeUnresponsive(st, silent...)
 	case len(unsupervised) > 0:
 		return nil, noSupervisor(unsupervised...)
 	}
 	slices.SortStableFunc(steps, func(a, b inventory.RestartStep) int { return cmp.Compare(rank[a.Node], rank[b.Node]) })
 	if other := st.OtherRestarting(steps[0].Node, now); other != nil {
-		return nil, restartInProgress(other)
+		return nil, restartInProgress(st, other)
 	}
 	return steps, nil
 }
