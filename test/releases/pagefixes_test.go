@@ -1,11 +1,14 @@
 package releases_test
 
 import (
+	"fmt"
 	"net/http"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/digitalocean/godo"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
 	"github.com/doproxy/doproxy/test/agenttest"
@@ -117,6 +120,18 @@ func TestFailingCloudAPISaysWhatWaits(t *testing.T) {
 	})
 }
 
+// tagOneDroplet gives one of shop's droplets a tag of its own, and returns that.
+func (s site) tagOneDroplet() string {
+	s.t.Helper()
+	const tag = "chosen"
+	_, _, err := s.API.Tags.Create(s.Context(), &godo.TagCreateRequest{Name: tag})
+	s.check(err)
+	droplet := godo.Resource{ID: fmt.Sprint(s.State().PoolDroplets("shop")[0].ID), Type: godo.DropletResourceType}
+	_, err = s.API.Tags.TagResources(s.Context(), tag, &godo.TagResourcesRequest{Resources: []godo.Resource{droplet}})
+	s.check(err)
+	return tag
+}
+
 func TestSymptomsOfOneCauseMakeOneNotification(t *testing.T) {
 	outOfMemory := dosim.Behaviour{Container: dosim.ContainerBehaviour{OOMKills: 3, ExitCode: 137}}
 	for name, test := range map[string]struct {
@@ -131,12 +146,11 @@ func TestSymptomsOfOneCauseMakeOneNotification(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			run(t, shop("min: 2, healing: {off: true}"), func(s site) {
 				p := s.startPager(test.keys)
-				first, err := s.Cloud.Droplet(s.Context(), int(s.State().PoolDroplets("shop")[0].ID))
-				s.check(err)
-				s.check(s.Cloud.SetBehaviour(s.Context(), dosim.Selector{UserData: first.UserData}, outOfMemory))
+				s.check(s.Cloud.SetBehaviour(s.Context(), dosim.Selector{Tag: s.tagOneDroplet()}, outOfMemory))
 				time.Sleep(3 * time.Minute)
 
 				s.wantMatch("chat", p.all(), test.want)
+				s.wantNone(p.all(), "CRITICAL")
 				if test.notifications > 0 {
 					s.wantNotifications(p, test.notifications)
 				}
