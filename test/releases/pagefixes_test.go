@@ -37,9 +37,10 @@ func (s site) visit(path string, times int, pause time.Duration) {
 	}
 }
 
+// wantNotifications counts the incidents that have started, of which one request may carry several.
 func (s site) wantNotifications(p *pager, want int) {
 	s.t.Helper()
-	if got := strings.Count(p.all(), `"text"`); got != want {
+	if got := strings.Count(p.all(), "WARNING") + strings.Count(p.all(), "CRITICAL"); got != want {
 		s.t.Errorf("got %d notifications, want %d:\n%s", got, want, p.all())
 	}
 }
