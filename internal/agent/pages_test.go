@@ -140,8 +140,9 @@ func TestPagesDoNotCallFailingDropletsServing(t *testing.T) {
 		p.Registry.Push("shop:v1", registrysim.Image{})
 		p.Doproxy("apply", "-f", writeFile(t, "{name: web, min: 2, template: {container: {image: 'shop:v1'}}}"))
 		p.SetContainer("shop:v1", dosim.ContainerBehaviour{ExitCode: 3})
-		if got := strings.Join(p.after(2*time.Minute), "\n"); !strings.Contains(got, "2 of 2 droplets fail their health check") {
-			t.Error(got)
+		p.expectAfter(2*time.Minute, "pool.down.*No droplet is healthy")
+		if got, want := p.Doproxy("status", "-o", "json"), "2 of 2 droplets fail their health check"; !strings.Contains(got, want) {
+			t.Errorf("got the status %s, want %q in it", got, want)
 		}
 	})
 }

@@ -20,7 +20,9 @@ func isCovered(v control.View, i *inventory.Incident, ongoing []*inventory.Incid
 
 	for _, w := range v.State.Settings.Webhooks() {
 		wants := func(i *inventory.Incident) bool { return webhook.Wants(&w, new(startedEvent(i, i.ID, v.Now))) }
-		covers := func(other *inventory.Incident) bool { return sharesCause(other, i) && wants(other) }
+		covers := func(other *inventory.Incident) bool {
+			return isSameProblem(other.Condition, i.Condition) && wants(other)
+		}
 		if wants(i) && !slices.ContainsFunc(ongoing, covers) {
 			return false
 		}
@@ -28,8 +30,17 @@ func isCovered(v control.View, i *inventory.Incident, ongoing []*inventory.Incid
 	return true
 }
 
-// sharesCause reports whether `doproxy status` shows two incidents as one problem.
-func sharesCause(first, second *inventory.Incident) bool {
-	both := api.ConditionsToProto([]inventory.Condition{first.Condition, second.Condition})
+// isSameProblem reports whether a later condition is only another symptom of the problem that the first has announced.
+func isSameProblem(first, later inventory.Condition) bool {
+	entry := condition.Of(first.Type)
+	if entry.Family != condition.Of(later.Type).Family { // what prolongs an outage has a fix of its own
+		return false
+	}
+	// A backoff that becomes a stop has got worse. A problem of clients already quotes its cause.
+	if entry.IsSymptomOf(later.Type) && !entry.Has(condition.ClientImpact) {
+		return false
+	}
+
+	both := api.ConditionsToProto([]inventory.Condition{first, later})
 	return len(problem.Fold(both, nil).GetProblems()) == 1
 }
