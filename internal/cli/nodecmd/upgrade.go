@@ -134,7 +134,7 @@ func chooseUpgrade(store *doproxyv1.Store, nodes []*doproxyv1.Node) (own *doprox
 		if n.GetName() == store.GetNode() {
 			own = n
 		} else if n.GetSilentTime() != nil {
-			return nil, fmt.Errorf("the agent on %s is unresponsive: start it, or remove the node with `doproxy node delete`",
+			return nil, fmt.Errorf("the agent on %s is unresponsive: start it, or remove the node as `doproxy status` says",
 				output.NodeID(n.GetName()))
 		}
 	}

@@ -189,7 +189,7 @@ func (in *input) planPool(p pool) progress {
 	switch {
 	case unknown != "":
 		out.next, out.problem = nil, fmt.Sprintf("firewall %s cannot admit %s, whose address is unknown", name, unknown)
-		out.fix = "set advertise.private_ipv4 on that node, or run `doproxy node delete " + unknown + "` if it is gone"
+		out.fix = "set advertise.private_ipv4 on that node; if it is gone, remove it as `doproxy status` says"
 	case len(backend) == 0: // no node has registered yet
 		out.next, out.isPending = nil, true
 	case f == nil:
