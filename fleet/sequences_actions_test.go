@@ -33,7 +33,9 @@ var siteActions = map[string]func(*site) bool{
 
 	"web=0":  func(s *site) bool { return s.scale("web", 0) },
 	"web=1":  func(s *site) bool { return s.scale("web", 1) },
+	"web=2":  func(s *site) bool { return s.scale("web", 2) },
 	"web=3":  func(s *site) bool { return s.scale("web", 3) },
+	"web=4":  func(s *site) bool { return s.scale("web", 4) },
 	"web=5":  func(s *site) bool { return s.scale("web", 5) },
 	"web=8":  func(s *site) bool { return s.scale("web", 8) },
 	"jobs=0": func(s *site) bool { return s.scale("jobs", 0) },
@@ -48,16 +50,21 @@ var siteActions = map[string]func(*site) bool{
 
 	"wait":   func(s *site) bool { return !s.isAtRest() },
 	"settle": (*site).runUntilRest,
+
+	"wait-for-boot":  (*site).waitForBoot,
+	"until-rejected": (*site).waitForRejection,
 }
 
 // act performs an action, and lets time pass if it applies.
 func (s *site) act(name string) bool {
 	s.logf("== %s", name)
 	s.actions++
+	s.scaledInSurge = 0
 	if !siteActions[name](s) {
 		return false
 	}
 	s.lead()
+	s.checkScaleIn()
 	s.pass(actionTime)
 	return true
 }
@@ -199,6 +206,9 @@ func (s *site) scale(pool string, size int) bool {
 	}
 	if size < p.Desired {
 		s.pools[pool].shrunkAt = s.now
+	}
+	if pool == "web" && size < p.Desired {
+		s.scaledInSurge = s.usefulSurge(size)
 	}
 	p.Desired = size
 	scalein.Allow(&p, s.st.PoolDroplets(pool))

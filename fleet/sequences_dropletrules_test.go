@@ -19,6 +19,7 @@ func (s *site) checkPhase(in *instance, from inventory.Phase) {
 	case from.Leaving() && !d.Phase.Leaving():
 		s.recordReturn(in)
 		s.checkReturn(in)
+		s.checkRetry(in)
 	case from == inventory.Serving && s.isWorking(in):
 		s.checkRemoval(in)
 		s.checkAvailability(in)
@@ -53,6 +54,9 @@ func (s *site) checkRemoval(in *instance) {
 
 // checkAvailability checks rule 12 for a working droplet that leaves, also in a rollback.
 func (s *site) checkAvailability(in *instance) {
+	if s.isExposing(in) { // by rule 14, it is no capacity
+		return
+	}
 	size := s.pool(in.Pool).Desired
 	if s.accountLimit > 0 { // droplets that cannot be created do not count
 		size = min(size, countInstances(s.instances, func(other *instance) bool { return other.Pool == in.Pool }))

@@ -93,7 +93,7 @@ func (s *site) runUnit(in *instance) {
 	case mustStop && d.Stopped == "":
 		in.started = time.Time{}
 		s.editDroplet(in.Name, func(d *inventory.Droplet) { d.Stopped = "the container has exited" })
-	case d.Phase != inventory.Booting, s.isWithin(siteBootTime, in.Created):
+	case d.Phase != inventory.Booting, s.isWithin(s.bootTime(in), in.Created):
 	case d.IsRestarting():
 		s.editDroplet(in.Name, func(d *inventory.Droplet) { d.NeedsStart = false })
 		s.start(in)
@@ -104,6 +104,13 @@ func (s *site) runUnit(in *instance) {
 	case s.crashes(in.Pool, in.container):
 		s.reportExits(in)
 	}
+}
+
+func (s *site) bootTime(in *instance) time.Duration {
+	if in.Pool != "web" || !in.Created.After(noon.Add(siteBootTime)) {
+		return siteBootTime
+	}
+	return siteBootTime + s.extraBootTime
 }
 
 func (s *site) start(in *instance) {

@@ -24,14 +24,16 @@ type siteHistory struct {
 
 	actions         int
 	brokenPurchases int
+	scaledInSurge   int  // how many new web droplets must outlast the scale-in of this action
 	workedAtBegin   bool // the site worked when web's rollout began or resumed
 	faultChangedAt  time.Time
 	queueDownAt     time.Time // when the queue was last down
 	refusedAt       time.Time // when the account last had no room
 
-	downFor   time.Duration // no web droplet has worked
-	harmedFor time.Duration // a new droplet has failed its requests, beside old ones that work
-	aheadFor  time.Duration // a spare worker has run a release that web has paused
+	downFor    time.Duration // no web droplet has worked
+	harmedFor  time.Duration // a new droplet has failed its requests, beside old ones that work
+	exposedFor time.Duration // a rejected droplet has failed requests that other droplets would have served
+	aheadFor   time.Duration // a spare worker has run a release that web has paused
 }
 
 type poolHistory struct {

@@ -33,6 +33,8 @@ func (s *site) checkService() {
 		s.violatef(10, "%s keeps failing requests beside droplets that work, while web is "+string(s.state("web")), releaseName(s.latest("web")))
 	}
 
+	s.checkExposure()
+
 	s.aheadFor = extendWhile(s.hasWorkerAhead(), s.aheadFor)
 	if s.aheadFor > maxShortage {
 		s.violatef(3, "%v keep taking jobs, although web has paused their release", s.serving("jobs"))
@@ -100,6 +102,9 @@ func (s *site) isAtRest() bool {
 	if s.harmedFor > 0 && s.harmedFor <= maxHarm {
 		return false
 	}
+	if s.exposedFor > 0 && s.exposedFor <= maxExposure {
+		return false
+	}
 	if s.aheadFor > 0 && s.aheadFor <= maxShortage {
 		return false
 	}
@@ -137,7 +142,7 @@ func (s *site) saysWhatItAwaits(p *inventory.Pool) bool {
 	lacksRoom := s.isAccountFull()
 	if s.maxUnavailable(p.Name) > 0 { // it makes its own room, but never removes the last web droplet
 		isReplaced := countInstances(s.serving(p.Name), s.isLatest) == len(s.staying(p.Name))
-		lacksRoom = (lacksRoom && isReplaced) || (!p.Worker && p.Desired == 1)
+		lacksRoom = (lacksRoom && isReplaced) || s.isWarnedOfNoSurge(p)
 	}
 	cannotStart := s.crashes(p.Name, s.stable(p.Name)) || s.crashes(p.Name, s.stable("web")) // workers wake with the release of web
 	isReported := slices.ContainsFunc(s.decision.Conditions, func(c inventory.Condition) bool { return c.Pool == p.Name })

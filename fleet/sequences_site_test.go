@@ -55,6 +55,7 @@ type siteOptions struct {
 	// timesFailures makes the node report the response times of failed requests too, as older versions do.
 	timesFailures bool
 	drainTime     time.Duration // of a web droplet
+	extraBootTime time.Duration // of a web droplet that is bought after the start
 	accountLimit  int           // zero is none
 }
 

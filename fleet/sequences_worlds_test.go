@@ -15,10 +15,13 @@ const (
 	sizeActions   = "web=0 web=1 web=3 jobs=0 jobs=2"
 	canaryActions = "deploy deploy-failing deploy-web-crash secret rollback pause-or-resume redeploy promote break database web=0 web=3 jobs=2 settle"
 	fixActions    = "deploy deploy-slow deploy-half-failing deploy-jobs-crash rollback web=3 settle"
+	resizeActions = "deploy rollback redeploy web=1 web=2 web=5 web=8 wait"
 	zeroActions   = "deploy deploy-failing deploy-web-crash deploy-jobs-crash deploy-bad-migration secret rollback settle"
 
 	// longDrain outlasts the next three actions.
 	longDrain = 30 * time.Second
+	// slowBoot outlasts maxExposure, and ends before the boot deadline.
+	slowBoot = 20 * time.Second
 )
 
 //nolint:dupword // a sequence may repeat an action
@@ -31,6 +34,13 @@ var startingWorlds = map[string]startingWorld{
 		options: siteOptions{drainTime: longDrain}, setup: "deploy wait wait",
 		actions: "deploy deploy-failing deploy-web-crash secret rollback pause-or-resume web=0 web=3 jobs=2 wait",
 	},
+
+	"slow": {
+		options: siteOptions{extraBootTime: slowBoot}, setup: "web=4 wait-for-boot",
+		actions: "deploy deploy-failing deploy-half-failing web=2 web=8",
+	},
+	"slow-good":    {options: siteOptions{extraBootTime: slowBoot}, setup: "web=4 wait-for-boot deploy wait wait", actions: resizeActions},
+	"slow-failing": {options: siteOptions{extraBootTime: slowBoot}, setup: "deploy-failing wait wait", actions: resizeActions},
 
 	"canary": {options: siteOptions{hasCanary: true}, actions: canaryActions + " deploy-slow deploy-unguarded"},
 	"quiet":  {options: siteOptions{hasCanary: true, hasNoWorker: true, isQuiet: true}, setup: "deploy", actions: canaryActions},
@@ -83,6 +93,10 @@ var namedSequences = []struct{ name, steps, want string }{
 	{"a rollback has no room", "full deploy-half-failing settle web=5 web=8 rollback no-surge", "complete works:0"},
 	{"a rollback follows two failing releases", "plain deploy-half-failing settle deploy-half-failing settle rollback", "complete works:0"},
 
+	{"a pool grows just before its release is rejected", "slow-failing web=8", "complete works:0"},
+	{"a pool shrinks while its new droplets boot", "slow deploy web=2", "complete works:1"},
+	{"a pool shrinks while its new droplets are unproven", "slow-good web=2", "complete works:1"},
+
 	{"a deploy supersedes one that flaps", "deploying flap deploy", ""},
 	{"a pool with a canary is scaled to zero", "quiet web=0", ""},
 	{"workers are scaled to zero during an outage", "plain queue deploy-jobs-crash settle queue jobs=0", ""},
@@ -114,6 +128,9 @@ var namedSequences = []struct{ name, steps, want string }{
 
 // pinnedSequences are continuations of namedSequences that once did harm. They are not continued again.
 var pinnedSequences = map[string]string{
+	"the only droplet cannot be replaced without surge":     "full deploy-half-failing settle web=5 web=8 rollback no-surge web=1",
+	"a rejected release is retried while it drains":         "draining settle deploy-failing until-rejected redeploy",
+	"a pool grows while rejected droplets drain":            "draining settle deploy-failing until-rejected web=5",
 	"most droplets are the surge of unfinished rollouts":    "canary break deploy redeploy deploy-unguarded redeploy",
 	"the older of two superseded releases works":            "canary break deploy redeploy deploy-failing deploy",
 	"a stable release works again after an outage":          "plain database deploy-failing wait flap pause-or-resume",

@@ -65,8 +65,8 @@ type Removals struct {
 	IsRecreating bool
 }
 
-// ProposeRemovals returns requested deletions and surplus; failing that, replaced or hopeless droplets; and failing that, dead ones that
-// block their own replacement. pools are all pools that share the limits.
+// ProposeRemovals returns requested deletions and surplus; failing that, replaced, harmful or hopeless droplets; and failing that, dead
+// ones that block their own replacement. pools are all pools that share the limits.
 func (demand Demand) ProposeRemovals(p *draft.Pool, status health.Status, usage *Usage, pools []*draft.Pool) Removals {
 	if p.View.IsPaused(p.Name()) {
 		return Removals{}
@@ -78,6 +78,9 @@ func (demand Demand) ProposeRemovals(p *draft.Pool, status health.Status, usage 
 	demand.candidates = p.Refresh(demand.candidates)
 	if all = append(all, demand.proposeSurplus(p, usage)...); len(all) == 0 {
 		all = demand.proposeReplaced(p)
+	}
+	if len(all) == 0 {
+		all = demand.proposeHarmful(p)
 	}
 	if len(all) == 0 {
 		all = demand.proposeHopeless(p, usage)

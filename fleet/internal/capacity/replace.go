@@ -68,7 +68,7 @@ func (demand Demand) surgeHeadroom(p *draft.Pool) int {
 	for _, m := range p.Droplets() {
 		isReplaced := m.Phase.Leaving() && draft.IsReplacement(m.ReasonType) && !m.IsOutOfService()
 		// One that this plan removes is counted in demand.surge, even if the rollout began at the same instant.
-		if !m.IsBeingReplaced() && release.FinishesEarlierJob(p.Record(), p.Rollout(), m.Droplet) {
+		if !m.IsBeingReplaced() && release.DrainsForEarlierRollout(p.Record(), p.Rollout(), m.Droplet) {
 			continue
 		}
 		if isReplaced && !m.IsDropped() && m.State() != observe.Gone && !p.View.IsUndeletable(m.Droplet) {

@@ -42,7 +42,9 @@ func restore(p *draft.Proposal, m *draft.Droplet) {
 	}
 
 	served := p.View.Now
-	if m.IsDraining() && !p.Record().Worker && p.View.Nodes.HasQuorum(m.Droplet, inventory.Up) {
+	isReady := m.IsDraining() && !p.Record().Worker && p.View.Nodes.HasQuorum(m.Droplet, inventory.Up)
+	needsProbe := isDeployed && release.WasRejected(p.View.State, m.Droplet)
+	if isReady && !needsProbe {
 		p.ReturnToService(m, message)
 	} else {
 		served = time.Time{}

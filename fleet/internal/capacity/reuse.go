@@ -39,8 +39,10 @@ func ReuseLast(pool *draft.Pool) *draft.Proposal {
 		return m.IsDraining() && slices.ContainsFunc(starved, func(n *inventory.Node) bool { return n.Health(m.Droplet).Health == inventory.Up })
 	})
 	if len(useful) > 0 {
-		p.ReturnToService(useful[0], "a load balancer has no other healthy droplet of its pool")
-		reopenRollout(p, useful[0])
+		accepted := slices.IndexFunc(useful, func(m *draft.Droplet) bool { return !p.IsRejected(m) })
+		best := useful[max(0, accepted)]
+		p.ReturnToService(best, "a load balancer has no other healthy droplet of its pool")
+		reopenRollout(p, best)
 	} else if p.View.IsPaused(p.Name()) && !p.Record().Worker {
 		checkUndeleted(p)
 	}
@@ -105,8 +107,20 @@ func reuseOrder(p *draft.Pool, mayReturn func(*draft.Pool, *draft.Droplet) bool)
 	return all
 }
 
-// canReuse reports whether a draining droplet is healthy surplus whose deletion was not requested.
+// canReuse reports whether a draining droplet is healthy surplus whose deletion was not requested, and that was never rejected.
 func canReuse(p *draft.Pool, m *draft.Droplet) bool {
+	if !m.IsDraining() || p.IsRejected(m) || awaitsRetry(p, m) {
+		return false
+	}
 	isNamed := p.IsNamedForRemoval(m.Name)
-	return !isNamed && m.ReasonType == inventory.ReasonSurplus && m.IsDraining() && p.View.Nodes.HasQuorum(m.Droplet, inventory.Up)
+	return !isNamed && m.ReasonType == inventory.ReasonSurplus && p.View.Nodes.HasQuorum(m.Droplet, inventory.Up)
+}
+
+// awaitsRetry reports whether a droplet's release was rejected, and is being judged again.
+func awaitsRetry(p *draft.Pool, m *draft.Droplet) bool {
+	r := p.Rollout()
+	if !release.IsInProgress(r) || m.Generation == r.Generation {
+		return false
+	}
+	return release.IsNew(p.View.State, r, m.Droplet) && release.WasRejected(p.View.State, m.Droplet)
 }

@@ -34,7 +34,7 @@ func (demand Demand) proposeSurplus(p *draft.Pool, usage *Usage) (all []draft.Ca
 		return demand.proposeFailedTrial(p)
 	}
 	spare := countInRotation(p) - demand.target.Desired(p)
-	for _, m := range surplusOrder(p, demand.target, usage)[:surplus] {
+	for _, m := range demand.keepSurge(p, surplusOrder(p, demand.target, usage))[:surplus] {
 		text := "scaled in"
 		if p.IsRejected(m) {
 			text = rejectedText
@@ -116,6 +116,44 @@ func surplusOrder(p *draft.Pool, target rollout.Target, usage *Usage) []*draft.D
 		order[i] = c.m
 	}
 	return order
+}
+
+// keepSurge moves the new droplets that a rollout still needs to the end of a scale-in order, so that it does not buy them again. They fit
+// into its surge, so the droplets before them still fill the pool's size.
+func (demand Demand) keepSurge(p *draft.Pool, order []*draft.Droplet) []*draft.Droplet {
+	isAdvancing := p.IsRolling() || demand.target.Canaries > 0
+	if !isAdvancing || p.Permit().StopsSurge {
+		return order
+	}
+
+	needed := p.Record().Desired - p.CountLatest(p.IsAvailable)
+	room := min(needed, demand.surge)
+	if demand.target.Canaries > 0 {
+		room = demand.target.Canaries - p.CountLatest(p.IsAvailable)
+	}
+
+	var rest, kept []*draft.Droplet
+	for _, m := range slices.Backward(order) {
+		if len(kept) < room && isPromising(p, m) {
+			kept = append(kept, m)
+		} else {
+			rest = append(rest, m)
+		}
+	}
+	order = slices.Concat(kept, rest)
+	slices.Reverse(order)
+	return order
+}
+
+// isPromising reports whether a droplet of the latest release was bought, is not available yet, and shows no fault.
+func isPromising(p *draft.Pool, m *draft.Droplet) bool {
+	switch {
+	case !p.IsLatest(m), !m.IsBilled(), p.IsRejected(m), p.IsAvailable(m):
+		return false
+	case m.Phase == inventory.Serving:
+		return isInRotation(p, m) && !serving.IsFailing(p.View.State, m.Droplet)
+	}
+	return true
 }
 
 // minimumCharge is DigitalOcean's minimum billing period.

@@ -8,6 +8,7 @@ import (
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/prose"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/scalein"
 )
@@ -97,9 +98,15 @@ func keepLastServing(p *draft.Pool, candidates []draft.Candidate) []draft.Candid
 	}
 	name := candidates[last].Droplet.Name
 	p.Notes.AddCondition("last "+p.Name(), condition.FleetHeld, p.Name(), name, fmt.Sprintf(
-		"%s is kept until another droplet of pool %s is serving", name, p.Name())).Fix = fmt.Sprintf(
-		"to remove all droplets, run `doproxy scale %s=0`", p.Name())
+		"%s is kept until another droplet of pool %s is serving", name, p.Name())).Fix = lastServingFix(p, candidates[last])
 	return slices.Delete(slices.Clone(candidates), last, last+1)
+}
+
+func lastServingFix(p *draft.Pool, kept draft.Candidate) string {
+	if kept.Reason != inventory.ReasonRemoved && release.CannotDeploy(p.Record(), p.Record().Desired) {
+		return release.SurgeAdvice
+	}
+	return fmt.Sprintf("to remove all droplets, run `doproxy scale %s=0`", p.Name())
 }
 
 // keepLastReachable keeps a droplet for each node on which all the remaining ones are down. See capacity.ReuseLast.

@@ -31,6 +31,11 @@ func ReportStalled(p *draft.Pool, progress Progress, o Obstacles) {
 		text.Plural(progress.outdated, "droplet is", "droplets are"), why)).Fix = fix + "; " + release.UndoAdvice(p.View.State, p.Rollout())
 }
 
+// lacksSurge reports whether a rollout cannot begin to replace a pool's only droplet.
+func lacksSurge(p *draft.Pool) bool {
+	return release.CannotDeploy(p.Record(), p.Record().Desired) && p.IsRolling() && p.CountLatest(nil) == 0
+}
+
 // explainStall returns what a rollout waits for, and the fix.
 func explainStall(p *draft.Pool, o Obstacles) (why, fix string) {
 	pool := p.Record()
@@ -51,6 +56,8 @@ func explainStall(p *draft.Pool, o Obstacles) (why, fix string) {
 	switch unhealthy := cmp.Or(starting, failing); {
 	case p.View.IsPaused(p.Name()):
 		return "the pool or the cluster is paused", "continue with `doproxy resume " + p.Name() + "`, or `doproxy resume` for the cluster"
+	case lacksSurge(p):
+		return "rollout.max_surge is 0, and a pool keeps its last serving droplet", release.SurgeAdvice
 	case p.CountAwaiting(p.HasOutage) > 0:
 		return "droplets in an unreachable region are waiting for it to recover", "check DigitalOcean's status page for the region"
 	case pool.Reason != "":

@@ -54,8 +54,8 @@ func (pl *planner) checkDropletLimit(ctx context.Context, machines, pooled int) 
 	}
 	ask := fmt.Sprintf("ask for a droplet limit of at least %d at %s", launched+surge, limitsURL)
 	if launched <= limit {
-		pl.console.Warnf("a deploy temporarily adds %s, but the account's limit of %d leaves room for %d: %s, or set the pools' "+
-			"rollout to {max_surge: 0, max_unavailable: 1}", counted(surge, "droplet"), limit, limit-launched, ask)
+		pl.console.Warnf("a deploy temporarily adds %s, but the account's limit of %d leaves room for %d: %s",
+			counted(surge, "droplet"), limit, limit-launched, ask+pl.noSurgeAdvice())
 		return shortage{}, nil
 	}
 
@@ -91,6 +91,16 @@ func (w *spec) deploySurge() (most int) {
 		most = max(most, bySource[source])
 	}
 	return most
+}
+
+// noSurgeAdvice returns the other way to deploy in a full account, to follow the first. It is empty if a pool needs its surge.
+func (w *spec) noSurgeAdvice() string {
+	for i := range w.shared.Pools {
+		if pool := &w.shared.Pools[i]; !pool.Worker && pool.Desired == 1 {
+			return ""
+		}
+	}
+	return ", or set the pools' rollout to {max_surge: 0, max_unavailable: 1}"
 }
 
 func (pl *planner) checkReservedIPLimit(ctx context.Context, p *plan, s *observed) (shortage, error) {

@@ -53,6 +53,15 @@ func TestRoomForDeploy(t *testing.T) {
 			t.Errorf("%s: got the limit %q, want %q:\n%s", name, got, test.want, errs)
 		}
 	}
+
+	for size, want := range map[string]bool{"1": false, "2": true} {
+		w.setLimits(dosim.Limits{Droplets: 4})
+		nodes := map[string]string{"1": "3", "2": "1"}[size]
+		_, errs := w.must("--dry-run", "--nodes", nodes, w.file("pools: [{name: web, min: "+size+", "+template+"}]"))
+		if got := strings.Contains(errs, "max_surge: 0"); got != want {
+			t.Errorf("%s droplets: got the advice to drop the surge: %t, want %t:\n%s", size, got, want, errs)
+		}
+	}
 }
 
 func TestReservedIPLimit(t *testing.T) {

@@ -56,6 +56,7 @@ func FindAfter(current, st *inventory.State) []Conflict {
 		f.checkTCP(p)
 		f.checkSplit(p)
 		f.checkBootDeadline(p)
+		f.checkSurge(p)
 		f.checkSchedules(p)
 		f.checkMonitoring(p)
 		f.checkRegistry(p)

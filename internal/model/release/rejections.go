@@ -82,6 +82,19 @@ func (r Rejections) Has(d *inventory.Droplet) bool {
 	return isRejected && d.Generation >= from
 }
 
+// WasRejected reports whether the rollout that a droplet last served for failed or was rolled back. Unlike Rejections.Has, it stays true
+// when that release is deployed again.
+func WasRejected(st *inventory.State, d *inventory.Droplet) bool {
+	g := st.Generation(d.Pool, d.Generation)
+	return g != nil && IsRejected(st, g)
+}
+
+// FailedItsClients reports whether the guard has rejected a droplet's release, for its requests or its probes.
+func FailedItsClients(st *inventory.State, d *inventory.Droplet) bool {
+	g := st.Generation(d.Pool, d.Generation)
+	return g != nil && Reason(g.FailureReason).IsOfGuard()
+}
+
 // isRejectedInSource reports whether a linked pool's generation has a release that its source has since rejected.
 func isRejectedInSource(st *inventory.State, g *inventory.Generation) bool {
 	for _, shared := range st.PoolGenerations(g.Template.Source()) { // the newest first

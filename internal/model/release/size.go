@@ -90,23 +90,41 @@ func (t Target) MinAvailable(size int, maxUnavailable *inventory.Amount) int {
 	return min(usual, max(1, attainable-maxUnavailable.Of(attainable)))
 }
 
-// FinishesEarlierJob reports whether a worker drains for a rollout before this one, which may be nil. It does not use this one's surge: it
-// cannot return before it has exited, so the release that is being replaced would get every job until then.
-func FinishesEarlierJob(p *inventory.Pool, r *inventory.Rollout, d *inventory.Droplet) bool {
-	if !p.Worker || !IsInProgress(r) {
+// DrainsForEarlierRollout reports whether a droplet drains for a rollout before this one, which may be nil. It does not use this one's
+// surge, because a fix would otherwise wait for a long job or for sticky clients. A web pool without surge must not exceed its size.
+func DrainsForEarlierRollout(p *inventory.Pool, r *inventory.Rollout, d *inventory.Droplet) bool {
+	if !IsInProgress(r) || d.Phase != inventory.Draining {
 		return false
 	}
-	return d.Phase == inventory.Draining && !d.Since.After(r.Started)
+	if !p.Worker && hasNoSurge(p) {
+		return false
+	}
+	return !d.Since.After(r.Started)
 }
+
+func hasNoSurge(p *inventory.Pool) bool { return p.RolloutWithDefaults().MaxSurge.N == 0 }
+
+// NeedsSurge reports whether a pool of a size can replace a droplet only by creating another first. A web pool keeps its last one.
+func NeedsSurge(p *inventory.Pool, size int) bool { return !p.Worker && size == 1 }
+
+// CannotDeploy reports whether max_surge keeps a pool of a size from replacing its droplet.
+func CannotDeploy(p *inventory.Pool, size int) bool { return NeedsSurge(p, size) && hasNoSurge(p) }
+
+// SurgeAdvice is the fix for a pool that CannotDeploy.
+const SurgeAdvice = "set rollout.max_surge to 1 with `doproxy apply`, or run at least 2 droplets"
 
 // NoRoomAdvice says how a rollout that NeedsRoom can proceed without it.
 const NoRoomAdvice = "set rollout.max_surge to 0 and rollout.max_unavailable to 1 to remove each droplet before its replacement is created"
 
-// NeedsRoom reports whether a pool's rollout has droplets left that it can replace only by creating others first.
+// NeedsRoom reports whether a pool's rollout has droplets left that it can replace only by creating others first, and
+// NoRoomAdvice would change that.
 func NeedsRoom(st *inventory.State, p *inventory.Pool) bool {
 	if !IsReplacing(p, st.Rollouts.Get(p.Name)) {
 		return false
 	}
 	latest, outdated := countByRelease(st, p)
+	if NeedsSurge(p, min(p.Desired, latest+outdated)) {
+		return false
+	}
 	return outdated > 0 && p.RolloutWithDefaults().MaxUnavailable.Of(latest+outdated) == 0
 }
