@@ -168,6 +168,21 @@ func TestRejectedDropletsStayOnlyIfTheyHelp(t *testing.T) {
 	}
 }
 
+func TestGrowthDoesNotReuseRejectedDroplet(t *testing.T) {
+	s := siteAfter(t, siteOptions{drainTime: time.Minute, hasNoWorker: true}, "deploy-failing until-rejected")
+	for _, in := range s.instances {
+		if s.isRejected(in) { // as after a scale-in, or a failure without a rollback
+			s.editDroplet(in.Name, func(d *inventory.Droplet) { d.ReasonType = inventory.ReasonSurplus })
+		}
+	}
+
+	s.act("web=4")
+
+	if len(s.violations) > 0 {
+		t.Errorf("got %v, want no violation", s.violations)
+	}
+}
+
 func TestOnlyDropletIsNotToldToDropItsSurge(t *testing.T) {
 	s := siteAfter(t, siteOptions{hasNoWorker: true, accountLimit: 2}, "deploy")
 	if !release.NeedsRoom(s.st, s.pool("web")) {

@@ -107,20 +107,21 @@ func reuseOrder(p *draft.Pool, mayReturn func(*draft.Pool, *draft.Droplet) bool)
 	return all
 }
 
-// canReuse reports whether a draining droplet is healthy surplus whose deletion was not requested, and that was never rejected.
+// canReuse reports whether a draining droplet is healthy surplus whose deletion was not requested, and whose release may serve.
 func canReuse(p *draft.Pool, m *draft.Droplet) bool {
-	if !m.IsDraining() || p.IsRejected(m) || awaitsRetry(p, m) {
+	if !m.IsDraining() || p.IsRejected(m) || isUnjudged(p, m) {
 		return false
 	}
 	isNamed := p.IsNamedForRemoval(m.Name)
 	return !isNamed && m.ReasonType == inventory.ReasonSurplus && p.View.Nodes.HasQuorum(m.Droplet, inventory.Up)
 }
 
-// awaitsRetry reports whether a droplet's release was rejected, and is being judged again.
-func awaitsRetry(p *draft.Pool, m *draft.Droplet) bool {
+// isUnjudged reports whether a droplet is left from a rollout that did not finish, while the stable release works.
+func isUnjudged(p *draft.Pool, m *draft.Droplet) bool {
 	r := p.Rollout()
-	if !release.IsInProgress(r) || m.Generation == r.Generation {
+	if !release.IsInProgress(r) || r.IsStableBroken {
 		return false
 	}
-	return release.IsNew(p.View.State, r, m.Droplet) && release.WasRejected(p.View.State, m.Droplet)
+	isSuperseded := r.Stable < m.Generation && m.Generation < r.Generation
+	return isSuperseded && p.Rank(m) == release.RankSuperseded
 }

@@ -25,7 +25,7 @@ func TestOnlyDropletNeedsSurge(t *testing.T) {
 			Rollout: &inventory.RolloutPolicy{MaxSurge: &inventory.Amount{N: test.surge}, MaxUnavailable: &inventory.Amount{N: 1}},
 		}}
 		if test.scales {
-			p.Autoscaling = &inventory.Autoscaling{RequestsPerSecond: 10}
+			p.Autoscaling = &inventory.Autoscaling{Mode: inventory.AutoscalingOn}
 		}
 
 		found := Find(&inventory.State{Pools: inventory.MapOf(map[string]*inventory.Pool{"web": p})})
