@@ -45,6 +45,9 @@ func (demand Demand) mayRemoveHarmful(p *draft.Pool) bool {
 	if p.Record().Worker || !release.IsInProgress(p.Rollout()) {
 		return false
 	}
+	if demand.target.Unattainable > 0 && demand.maxUnavailable > 0 { // a limit keeps it short already, and the operator has set a floor
+		return false
+	}
 	buysRejected := p.IsReleaseFailed() && demand.target.Fallback == nil
 	return CanReplace(p) && !buysRejected
 }
