@@ -556,7 +556,7 @@ func TestRolloutNamesProtectedDroplets(t *testing.T) {
 	}
 }
 
-// TestSurplusDuringRollout: what is too much while templates change is what has not proved itself, not what has served for long.
+// TestSurplusDuringRollout: a pool keeps enough proven droplets for its size, and the new ones that fit into its surge.
 func TestSurplusDuringRollout(t *testing.T) {
 	for _, test := range []struct {
 		name           string
@@ -568,7 +568,7 @@ func TestSurplusDuringRollout(t *testing.T) {
 	}{
 		{"paused while the new ones are young", inventory.RolloutProgressing, true, time.Second, 4, 4, 0},
 		{"paused later", inventory.RolloutProgressing, true, time.Hour, 4, 4, 0},
-		{"scaled in while the new ones are young", inventory.RolloutProgressing, false, time.Second, 3, 4, 2},
+		{"scaled in while the new ones are young", inventory.RolloutProgressing, false, time.Second, 3, 3, 3},
 		{"scaled in once they have proved themselves", inventory.RolloutProgressing, false, time.Hour, 3, 2, 4},
 		{"scaled in beside canaries", inventory.RolloutCanary, false, time.Hour, 3, 3, 1},
 	} {
