@@ -14,6 +14,7 @@ import (
 	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/control/controltest"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -149,6 +150,9 @@ func (w *world) checkReturns(in Input, d Decision) {
 	}
 	nodes := observe.NewNodes(in.State)
 	for was := range in.State.Droplets.Values() {
+		if isUnfit(in.State, was) {
+			continue
+		}
 		n := next.Get(was.Name)
 		if created[was.Pool] != "" && was.Phase == inventory.Draining && was.ReasonType == inventory.ReasonSurplus && n.Phase.Leaving() &&
 			nodes.HasQuorum(was, inventory.Up) && in.view().Lookup(was.ID).Result != observe.NotFound &&
@@ -156,6 +160,16 @@ func (w *world) checkReturns(in Input, d Decision) {
 			w.T.Fatalf("%s is created while %s is %s", created[was.Pool], was.Name, n.Phase)
 		}
 	}
+}
+
+// isUnfit reports whether a droplet must not return, because its release was rejected or its rollout was superseded.
+func isUnfit(st *inventory.State, d *inventory.Droplet) bool {
+	r := st.Rollouts.Get(d.Pool)
+	if r == nil {
+		return false
+	}
+	isSuperseded := r.Stable < d.Generation && d.Generation < r.Generation
+	return (isSuperseded && release.IsInProgress(r)) || release.RejectionsOf(st, st.Pools.Get(d.Pool), r).Has(d)
 }
 
 func dump(v any) string {
