@@ -32,7 +32,9 @@ func (rec *recovery) connectAll(ctx context.Context, droplets []cloud.Droplet) *
 	var all sync.WaitGroup
 	for i, d := range droplets {
 		if m := rec.folder.machine(d.Name); stateWithoutLogin(d, m) == etcdrepair.Unreachable && m.Address != "" {
-			all.Go(func() { remotes[i], errs[i] = provision.Connect(ctx, rec.ssh.dial, d.Name, m.Address, rec.ssh.login, m.HostKey) })
+			all.Go(func() {
+				remotes[i], errs[i] = provision.Connect(ctx, rec.ssh.dial, d.Name, m.Address, rec.ssh.login, m.HostKey)
+			})
 		}
 	}
 	all.Wait()
