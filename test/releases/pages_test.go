@@ -151,7 +151,7 @@ func TestPageOfASpareLoadBalancerSaysThatClientsAreServed(t *testing.T) {
 		s.wantMatch("page", p.all(), want)
 		s.wantMatch("status", s.problems("status")[0], want)
 		s.wantMatch("card", s.firstCard(), want)
-		s.wantMatch("banner", s.page("/"), `</h1>\s*<p>Clients are served\. 2 load balancers`)
+		s.wantMatch("banner", s.page("/"), `</h1>\s*<p>Clients are served\.</p>`)
 	})
 }
 

@@ -13,7 +13,7 @@ func TestAbandonedRequests(t *testing.T) {
 		exit, pages int
 		want        string
 	}{
-		{"pool hangs, clients request events", NoChange, 1, 0, 1, `page at .*hang until their clients give up, most often at /api/events`},
+		{"pool hangs, clients request events", NoChange, 1, 0, 1, `page at .*hang until their clients give up \(\d+ of \d+\), most often at /api/events`},
 		{"API hangs at three paths", NoChange, 1, 0, 1, `page at .*hang until their clients give up`},
 		{"long polls fall silent", Deploy, 0, 0, 0, `clients gave up waiting for \d+% of recent requests, most often at /api/messages`},
 		{"long polls that clients always leave", Shift, 1, 0, 0, `clients gave up waiting`},
