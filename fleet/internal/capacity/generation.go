@@ -5,11 +5,12 @@ import (
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
 	"github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/scalein"
 )
 
-// nextGeneration returns the generation of the next new droplet, and false if it is in backoff. Missing capacity takes precedence over
-// the trial.
+// nextGeneration returns the generation of the next new droplet, and false if it is in backoff or must await the trial. Missing
+// capacity takes precedence over the trial.
 func (demand Demand) nextGeneration(p *draft.Pool) (generation int64, isOpen bool) {
 	if p.Rollout() == nil {
 		return 0, !isReleaseStopped(p)
@@ -19,10 +20,31 @@ func (demand Demand) nextGeneration(p *draft.Pool) (generation int64, isOpen boo
 		return latest, !isReleaseStopped(p)
 	}
 	isTried := p.CountLatest(nil)-countStrandedLatest(p) >= demand.target.MaxLatest
+	if isTried && demand.canAwaitTrial(p) {
+		return latest, false
+	}
 	if isTried || demand.lacksStable(p) && canCreateStable(p) {
 		return p.Fallback().Number, !isInBackoff(p, p.Fallback().Number)
 	}
 	return latest, !isInBackoff(p, latest)
+}
+
+// canAwaitTrial reports whether max_unavailable covers all that the pool lacks. The rollout would remove a stable droplet that filled the
+// gap or the surge.
+func (demand Demand) canAwaitTrial(p *draft.Pool) bool {
+	return demand.allowedMissing(p) > 0 && !demand.lacksStable(p)
+}
+
+// allowedMissing returns how many droplets a rollout may leave unavailable.
+func (demand Demand) allowedMissing(p *draft.Pool) int {
+	if !p.IsRolling() {
+		return 0
+	}
+	// No candidate may be left, while the droplets that replaced the last ones are still on trial.
+	size := demand.target.Desired(p)
+	onTrial := p.CountLatest(func(m *draft.Droplet) bool { return m.Phase == inventory.Serving && !p.IsAvailable(m) })
+	replaced := min(onTrial, size-demand.target.MinAvailable(size, p.RolloutPolicy.MaxUnavailable))
+	return max(demand.maxUnavailable, replaced, p.Record().Desired-scalein.Required(p.Record()))
 }
 
 // canCreateStable reports whether the stable generation is out of backoff, and has a region without an outage.
@@ -45,13 +67,11 @@ func (demand Demand) lacksStable(p *draft.Pool) bool {
 			proved--
 		}
 	}
-	missing := 0
 	if p.IsRolling() {
-		missing = max(demand.maxUnavailable, p.Record().Desired-scalein.Required(p.Record())) // no candidate may be left
 		// The rollout would remove a stable droplet that was added in their place.
 		proved += p.CountLatest(p.IsAvailable)
 	}
-	return proved < demand.target.Desired(p)-missing
+	return proved < demand.target.Desired(p)-demand.allowedMissing(p)
 }
 
 // isReleaseStopped reports whether droplets of the latest template could neither start, nor run or await a release command.
