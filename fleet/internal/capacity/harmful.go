@@ -45,7 +45,8 @@ func (demand Demand) mayRemoveHarmful(p *draft.Pool) bool {
 	if p.Record().Worker || !release.IsInProgress(p.Rollout()) {
 		return false
 	}
-	if demand.target.Unattainable > 0 && demand.maxUnavailable > 0 { // a limit keeps it short already, and the operator has set a floor
+	hasFloor := p.Record().RolloutWithDefaults().MaxUnavailable.N > 0
+	if demand.target.Unattainable > 0 && hasFloor { // a limit keeps it short already
 		return false
 	}
 	buysRejected := p.IsReleaseFailed() && demand.target.Fallback == nil
