@@ -2,6 +2,7 @@ package incident
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/control"
@@ -33,7 +34,8 @@ func isCovered(v control.View, i *inventory.Incident, ongoing []*inventory.Incid
 // isSameProblem reports whether a later condition is only another symptom of the problem that the first has announced.
 func isSameProblem(first, later inventory.Condition) bool {
 	entry := condition.Of(first.Type)
-	if entry.Family != condition.Of(later.Type).Family { // what prolongs an outage has a fix of its own
+	hasSameFix := later.Fix != "" && strings.Contains(first.Fix, later.Fix)
+	if entry.Family != condition.Of(later.Type).Family && !hasSameFix { // what prolongs an outage has a fix of its own
 		return false
 	}
 	// A backoff that becomes a stop has got worse. A problem of clients already quotes its cause.
