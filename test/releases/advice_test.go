@@ -156,14 +156,13 @@ func TestPageOfAnOverloadAtMaxHasTheRecipe(t *testing.T) {
 
 		page, commands := s.awaitPage(p)
 		s.wantMatch("page", page, `shop: [^.]*requests fail[^.]*\. Needs \d+ droplets but is limited to 2`)
-		s.wantNone(page, "doproxy rollback")
-		s.wantNone(s.firstCard(), "Roll back")
+		s.wantMatch("page", page, "Fix: run `doproxy pool show .*If requests still fail then, roll back")
 		s.wantMatch("status", s.shown("status"), "raise max in that file")
 		if got := s.problems("status"); len(got) != 1 {
 			s.t.Errorf("got the problems %q, want one", got)
 		}
-		if len(commands) != 2 {
-			s.t.Fatalf("got the commands %q, want one that writes the file and one that applies it", commands)
+		if len(commands) != 3 {
+			s.t.Fatalf("got the commands %q, want one that writes the file, one that applies it, and the rollback", commands)
 		}
 
 		show, name, _ := strings.Cut(commands[0], " > ")

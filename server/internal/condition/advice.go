@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/model/problem"
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/serving"
@@ -20,7 +21,7 @@ func adviseOnDeploy(st *inventory.State, p *inventory.Pool, c *inventory.Conditi
 		c.Message = prose.Sentences(c.Message, "only the old droplets fail")
 		c.Fix = adviseFinishing(r, c.Fix)
 		keepRelease(c)
-	case release.DidRollbackTargetBetter(st, r, failingShare(st, c)):
+	case release.DidRollbackTargetBetter(st, r, failingShare(st, r, c)):
 		c.Fix = adviseRollback(st, p, c.Fix)
 	default:
 		c.Message = prose.Sentences(c.Message, "the previous release did no better")
@@ -44,12 +45,33 @@ func adviseFinishing(r *inventory.Rollout, inspect string) string {
 	return "let the rollout finish, and follow it with `doproxy rollout status " + r.Pool + " --follow`"
 }
 
-// failingShare returns the share of the clients that a problem affects. Failing health checks count as all.
-func failingShare(st *inventory.State, c *inventory.Condition) float64 {
+// failingShare returns the share of the latest release's clients that a problem affects. Failing health checks count as all.
+// The pool's rate may still include the previous release's requests.
+func failingShare(st *inventory.State, r *inventory.Rollout, c *inventory.Condition) float64 {
 	if c.Type == inventory.EventPoolErrors {
-		return verdict.ReportOf(st, c.Pool).Ratio()
+		return max(verdict.ReportOf(st, c.Pool).Ratio(), float64(r.Errors.NewPercent)/100)
 	}
 	return 1
+}
+
+// adviseBeyondLimit adds the rollback to the fix of a pool that is too small, if its errors are the application's. An overload can cause
+// those, but so can a bad release.
+func adviseBeyondLimit(st *inventory.State, p *inventory.Pool, c *inventory.Condition, now time.Time) {
+	rate := verdict.ReportOf(st, p.Name)
+	if c.Type != inventory.EventPoolErrors || rate.AppErrors <= rate.ProxyErrors {
+		return
+	}
+	if g := recentGeneration(st, p, now); g == nil || g.Trigger != inventory.TriggerTemplate {
+		return
+	}
+
+	r := release.CurrentRollout(st, p)
+	if release.LastGood(st, r) == nil || doOnlyOldFail(st, r) {
+		return
+	}
+	if release.DidRollbackTargetBetter(st, r, failingShare(st, r, c)) {
+		c.Fix += ". If requests still fail then, roll back with " + problem.RollbackCommand(st, p)
+	}
 }
 
 // doOnlyOldFail reports whether a rollout in progress replaces droplets that fail, and nothing shows that its own do.

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -69,6 +70,45 @@ func TestFailuresThatARollbackHasEndedAreNotCritical(t *testing.T) {
 		got := slices.ContainsFunc(Problems(st, nil, now), func(c inventory.Condition) bool { return c.Type == inventory.EventPoolErrors })
 		if got != test.want {
 			t.Errorf("%s: got pool.errors: %t, want %t", test.name, got, test.want)
+		}
+	}
+}
+
+// deployedGroup returns a state in which pool shop has just completed a deploy, and has an error rate.
+func deployedGroup(rate inventory.ErrorRate, errors inventory.RolloutErrors) *inventory.State {
+	st := newGroup()
+	now := time.Now()
+	st.Generations.Set("shop/1", &inventory.Generation{Pool: "shop", Number: 1, Created: now.Add(-time.Hour), Completed: now.Add(-time.Hour)})
+	st.Generations.Set("shop/2", &inventory.Generation{
+		Pool: "shop", Number: 2, Trigger: inventory.TriggerTemplate, Created: now, Completed: now, Template: st.Pools.Get("shop").Template,
+	})
+	st.Rollouts.Set("shop", &inventory.Rollout{Pool: "shop", Generation: 2, Stable: 2, Phase: inventory.RolloutComplete, Errors: errors})
+	st.Nodes.Set("lb-1", &inventory.Node{Name: "lb-1", HAProxy: "running", PoolErrors: map[string]inventory.ErrorRate{"shop": rate}})
+	return st
+}
+
+func TestAdviceAfterADeploy(t *testing.T) {
+	atMax := []inventory.Condition{{Type: condition.AutoscalerLimited, Pool: "shop", Message: "needs 4 droplets", Fix: "raise max"}}
+	const rollback = "roll back with `doproxy rollback shop`"
+	for name, c := range map[string]struct {
+		rate   inventory.ErrorRate
+		errors inventory.RolloutErrors
+		causes []inventory.Condition
+		want   string
+	}{
+		"requests hang at max": {rate: inventory.ErrorRate{Requests: 10, ProxyErrors: 6, Abandoned: 6}, causes: atMax, want: "raise max"},
+		"the application fails at max": {
+			rate: inventory.ErrorRate{Requests: 10, AppErrors: 6}, causes: atMax, want: "raise max. If requests still fail then, " + rollback,
+		},
+		"the pool's rate still includes the better release": {
+			rate: inventory.ErrorRate{Requests: 10, AppErrors: 7}, errors: inventory.RolloutErrors{OldPercent: 60, NewPercent: 100}, want: rollback,
+		},
+	} {
+		st := deployedGroup(c.rate, c.errors)
+		problems := append([]inventory.Condition{{Type: inventory.EventPoolErrors, Pool: "shop", Fix: "see the log"}}, c.causes...)
+		addCauses(st, problems, time.Now())
+		if got := problems[0].Fix; got != c.want {
+			t.Errorf("%s: got the fix %q, want %q", name, got, c.want)
 		}
 	}
 }

@@ -62,6 +62,9 @@ func addCause(st *inventory.State, p *inventory.Pool, c *inventory.Condition, pr
 	}
 
 	c.Message = prose.Sentences(c.Message, describeRecentDeploy(st, p, now))
+	if cause.Type == condition.AutoscalerLimited {
+		adviseBeyondLimit(st, p, c, now)
+	}
 	// Those fixes only say where to look, while any other cause knows its remedy.
 	if lacksRemedy := remedy == "" || isCrashing; lacksRemedy && c.Fix != "" {
 		adviseOnRelease(st, p, c, now)
