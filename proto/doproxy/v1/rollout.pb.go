@@ -110,7 +110,7 @@ type RolloutPolicy struct {
 	// "manual" pauses each new rollout until you resume it.
 	// Values: automatic or manual. Default: automatic.
 	Start string `protobuf:"bytes,1,opt,name=start,proto3" json:"start,omitempty"`
-	// Maximum droplets above the desired size, including those being removed. Pools with a
+	// Maximum droplets above the desired size, including those that this rollout removes. Pools with a
 	// container default to 100%.
 	// Default: 25%.
 	MaxSurge string `protobuf:"bytes,2,opt,name=max_surge,json=maxSurge,proto3" json:"max_surge,omitempty"`
