@@ -18,6 +18,9 @@ const (
 // nodeRunbooks change load balancers while the store keeps its quorum.
 var nodeRunbooks = []runbook{
 	{name: "drain, reboot, new units", sections: []string{"Drain and restart a node", "Update systemd units"}, column: routine, run: drainAndReboot},
+	{name: "restart an agent", sections: []string{"Restart only the agent"}, column: routine, run: func(e *everything) {
+		e.operator("doproxy node restart lb-2", "lb-2", e.byRole()[0].name)
+	}},
 	{name: "another leader", sections: []string{comeAndGo}, column: routine, run: func(e *everything) {
 		e.operator("doproxy cluster step-down")
 	}},

@@ -111,6 +111,7 @@ var notRunbooks = map[string]string{
 	"Set up existing machines":      "it starts without a cluster; see setup_test.go",
 	"Remove a colleague":            "see TestRemoveColleague",
 	"Remote access":                 "it only names a flag of setup",
+	"SSH":                           "it says whom a new load balancer admits; see TestAdminsRepairEtcdInTurn",
 	"Platforms":                     "it lists the commands that need Linux; TestLaunch and TestUpgradeCommand cover its ways to launch",
 	"From dc785d52":                 "it only repeats launch; see TestLaunch",
 	"Restore an automatic backup":   "it needs a bucket; see the tests of automatic backups",
@@ -119,9 +120,11 @@ var notRunbooks = map[string]string{
 	"Launch a cluster":              "it starts without a cluster; see TestLaunchOnEtcd",
 	"Use your own etcd":             "it starts without a cluster; see TestOwnEtcd",
 	"Replace a load balancer":       "it needs a launched etcd; see TestLaunchOnEtcd",
+	"Remove a load balancer":        "it needs a launched etcd; see TestLaunchedEtcdGrowsAndShrinks",
 	"Restore the quorum":            "it needs a launched etcd; see TestLaunchedEtcdRecovery",
 	"Health":                        "it is no procedure",
 	"Limits":                        "it is no procedure",
+	"What is automatic":             "it is no procedure",
 	"What survives":                 "it is no procedure",
 }
 
