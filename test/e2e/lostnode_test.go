@@ -1,9 +1,11 @@
 package e2e
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -35,5 +37,15 @@ func TestLostNodeOnRaftHasOneFix(t *testing.T) {
 	}
 
 	c.ok(0, append(strings.Fields(advised[0][1]), "--yes")...) // --yes stands for the answer at the prompt
-	c.awaitOutput("status", "health: healthy")
+
+	// Two voters cannot survive another loss, and that is all that is left to report.
+	want := []string{"problem: warning ingress.no_failover"}
+	problem := regexp.MustCompile(`(?m)^problem: \S+ \S+`)
+	eventually(t, "the lost node's problems end", func() error {
+		r := c.run(0, "status")
+		if got := problem.FindAllString(r.stdout, -1); !slices.Equal(got, want) {
+			return fmt.Errorf("got %q, want %q, in %+v", got, want, r)
+		}
+		return nil
+	})
 }
