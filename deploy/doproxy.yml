@@ -566,6 +566,13 @@ pools:
   ##          command: [bin/cleanup]
   ##          timeout: 1h
   ##  backend: {hosts: [shop.example.com]}
+  ##- name: shop-jobs
+  ##  worker: true
+  ##  template:
+  ##    container:
+  ##      image: registry.example.com/shop/web:v1
+  ##      command: [bin/jobs]
+  ##      health_command: [bin/jobs-check]
   ##- name: blog
   ##  members:
   ##    tag: blog

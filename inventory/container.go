@@ -36,6 +36,8 @@ type Container struct {
 	Memory       string   `json:"memory,omitempty" none:"what the system does not need" check:"memory"`
 	Init         *bool    `json:"init,omitempty" none:"true, unless the image has its own"`
 	StopSignal   string   `json:"stop_signal,omitempty" none:"the image's" check:"signal"`
+	// HealthCommand runs in a worker's container, and exits with 0 while the worker can do its work.
+	HealthCommand []string `json:"health_command,omitempty" none:"" check:"argument" twice:"ok"`
 	// RuntimeVersion is set by a server. From 1 on, a container has its own host name, its image's stop signal, an init process and a
 	// memory limit by default.
 	RuntimeVersion int `json:"runtime_version,omitempty" min:"0" max:"1" changes:"nothing"`
@@ -151,7 +153,7 @@ func (s *PoolSpec) RolloutWithDefaults() RolloutPolicy {
 // Violations implements schema.Checker.
 func (c *Container) Violations() []Violation {
 	var all violations
-	size := len(strings.Join(slices.Concat(c.Entrypoint, c.Command, c.ReleaseCommand), " "))
+	size := len(strings.Join(slices.Concat(c.Entrypoint, c.Command, c.ReleaseCommand, c.HealthCommand), " "))
 	for name, value := range c.Env {
 		size += len(name) + len(value)
 	}
@@ -167,6 +169,8 @@ func (c *Container) Violations() []Violation {
 		fmt.Sprintf("exceeds the limit of %d KiB for env and the commands together: put large values into the image", maxContainerText>>10))
 	all.check(c.ReleaseTimeout == 0 || len(c.ReleaseCommand) > 0, "release_timeout", c.ReleaseTimeout.String(),
 		"has no effect without release_command: remove it")
+	all.check(len(c.HealthCommand) == 0 || c.HealthCommand[0] != "", "health_command[0]", "",
+		"is empty: set a list that begins with a program, such as [bin/check, --quick]")
 	all.check(c.Image != "" || c.From != "", "image", "", checkContainerImage(""))
 	all.check(c.From == "" || len(c.ReleaseCommand) == 0, "release_command", "", "cannot be combined with from: move it to pool "+c.From)
 	all.checkSecrets(c)
@@ -183,6 +187,8 @@ func (all *violations) checkContainer(s *PoolSpec) {
 	t := &s.Template
 	all.check(t.UserDataSize() == 0, "template.user_data", "", fix)
 	all.check(!slices.ContainsFunc(t.Resolve(), func(v Variant) bool { return v.UserDataSource != "" }), "template.user_data_source", "", fix)
+	all.check(s.Worker || len(t.Container.HealthCommand) == 0, "template.container.health_command", strings.Join(t.Container.HealthCommand, " "),
+		"applies only to a worker pool: remove it, and set backend.health_path to check a pool that takes requests")
 	all.check(t.Container.Port == 0 || s.Backend.Port == 0 || t.Container.Port == s.Backend.Port, "backend.port", s.Backend.Port,
 		fmt.Sprintf("differs from template.container.port, which is %d: remove one of them", t.Container.Port))
 }

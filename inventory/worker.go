@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/doproxy/doproxy/inventory/schema"
 )
@@ -22,14 +23,19 @@ func (s *PoolSpec) normalizeWorker() {
 // checkWorker rejects the settings that need requests.
 func (all *violations) checkWorker(s *PoolSpec) {
 	const fix = "does not apply to a worker pool, which takes no requests: remove it"
+	const useCommand = fix + ", and check the worker with template.container.health_command"
 	all.check(s.Template.Container != nil, "worker", true,
 		"requires template.container: set it, or use backend.target_only for droplets with their own health endpoint")
 	for _, f := range schema.Of(reflect.TypeFor[Backend]()) {
 		given, implied := f.In(&s.Backend), f.In(&workerBackend)
 		isAllowed := f.HasTrait("worker") || reflect.DeepEqual(given.Interface(), implied.Interface())
-		all.check(given.IsZero() || isAllowed, "backend."+f.Name, "", fix)
+		advice := fix
+		if strings.HasPrefix(f.Name, "health_") {
+			advice = useCommand
+		}
+		all.check(given.IsZero() || isAllowed, "backend."+f.Name, "", advice)
 	}
-	all.check(len(s.Rollout.checks()) == 0, "rollout.checks", "", fix)
+	all.check(len(s.Rollout.checks()) == 0, "rollout.checks", "", useCommand)
 	all.check(s.maxErrorRateText() == "", "rollout.max_error_rate", s.maxErrorRateText(), fix)
 	if r := s.Rollout; r != nil && r.Canary != nil {
 		all.check(r.Canary.MinRequests == 0, "rollout.canary.min_requests", r.Canary.MinRequests, fix)

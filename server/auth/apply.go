@@ -19,7 +19,7 @@ import (
 var grantedFields = map[string]string{
 	"":         "min max",
 	"template": "region size image ssh_keys user_data ipv6 monitoring backups",
-	"template.container": "entrypoint memory init stop_signal runtime_version " +
+	"template.container": "entrypoint memory init stop_signal health_command runtime_version " +
 		"image digest applied_image command port port_detected env registry release_command release_timeout secrets",
 	"template.variants":   "name region size image user_data capacity weight share priority",
 	"backend":             grantedOptions(),

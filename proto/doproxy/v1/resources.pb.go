@@ -1350,6 +1350,9 @@ type Container struct {
 	// if processes ignore its image's signal by default, as they do SIGWINCH.
 	// Default: the image's.
 	StopSignal string `protobuf:"bytes,32,opt,name=stop_signal,json=stopSignal,proto3" json:"stop_signal,omitempty"`
+	// Runs in a worker's container every 30 seconds, and exits with 0 while the worker can do its work.
+	// It gates deploys and drives healing. Only for worker pools.
+	HealthCommand []string `protobuf:"bytes,33,rep,name=health_command,json=healthCommand,proto3" json:"health_command,omitempty"`
 	// Set by doproxy, so that a template keeps the container defaults that it began with.
 	// Values: 0 to 1.
 	RuntimeVersion int32 `protobuf:"varint,28,opt,name=runtime_version,json=runtimeVersion,proto3" json:"runtime_version,omitempty"`
@@ -1502,6 +1505,13 @@ func (x *Container) GetStopSignal() string {
 		return x.StopSignal
 	}
 	return ""
+}
+
+func (x *Container) GetHealthCommand() []string {
+	if x != nil {
+		return x.HealthCommand
+	}
+	return nil
 }
 
 func (x *Container) GetRuntimeVersion() int32 {
@@ -7634,7 +7644,7 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\bvariants\x18\v \x03(\v2\x13.doproxy.v1.VariantB\x03\xe0A\x01R\bvariants\x12\x1d\n" +
 	"\abackups\x18\f \x01(\bB\x03\xe0A\x01R\abackups\x12\x1d\n" +
 	"\aproject\x18\r \x01(\tB\x03\xe0A\x01R\aproject\x128\n" +
-	"\tcontainer\x18\x0e \x01(\v2\x15.doproxy.v1.ContainerB\x03\xe0A\x01R\tcontainer\"\xac\a\n" +
+	"\tcontainer\x18\x0e \x01(\v2\x15.doproxy.v1.ContainerB\x03\xe0A\x01R\tcontainer\"\xd8\a\n" +
 	"\tContainer\x12\x19\n" +
 	"\x05image\x18\x01 \x01(\tB\x03\xe0A\x01R\x05image\x12\x1b\n" +
 	"\x06digest\x18\x02 \x01(\tB\x03\xe0A\x01R\x06digest\x12(\n" +
@@ -7655,7 +7665,8 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x06memory\x18\x1a \x01(\tB\x03\xe0A\x01R\x06memory\x12\x1c\n" +
 	"\x04init\x18\x1b \x01(\bB\x03\xe0A\x01H\x00R\x04init\x88\x01\x01\x12$\n" +
 	"\vstop_signal\x18  \x01(\tB\x03\xe0A\x01R\n" +
-	"stopSignal\x12,\n" +
+	"stopSignal\x12*\n" +
+	"\x0ehealth_command\x18! \x03(\tB\x03\xe0A\x01R\rhealthCommand\x12,\n" +
 	"\x0fruntime_version\x18\x1c \x01(\x05B\x03\xe0A\x01R\x0eruntimeVersion\x12(\n" +
 	"\x04jobs\x18\x1e \x03(\v2\x0f.doproxy.v1.JobB\x03\xe0A\x01R\x04jobs\x12?\n" +
 	"\fhost_scripts\x18\x1f \x01(\v2\x17.doproxy.v1.HostScriptsB\x03\xe0A\x01R\vhostScripts\x1a6\n" +
