@@ -12,13 +12,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"go.yaml.in/yaml/v4"
 
 	"github.com/doproxy/doproxy/internal/container"
 	"github.com/doproxy/doproxy/internal/container/unit"
@@ -31,10 +32,11 @@ const driver = `
 import os, pathlib, runpy, sys
 root = pathlib.Path(os.environ["ROOT"])
 sys.path.insert(0, str(root / "unit.pyz"))
-import memory, scripts, server, supervisor
+import health, memory, scripts, server, supervisor
 server.CLOUD_INIT_LOG, memory.PROC = root / "cloud-init.log", root
 supervisor.FIRST_DELAY, supervisor.MAX_DELAY, supervisor.HEALTHY_AFTER = 0.01, 0.05, 0.1
 supervisor.STEADY_RUN = 1
+health.TICK, health.TIMEOUT = 0.05, int(os.environ["HEALTH_SECONDS"])
 scripts.APT_DELAY, scripts.APT_SECONDS = 0.01, int(os.environ["APT_SECONDS"])
 runpy.run_path(sys.path[0])
 `
@@ -47,6 +49,7 @@ type droplet struct {
 	target               container.Target
 	process              *exec.Cmd
 	aptPatience          time.Duration // how long the setup script is retried while apt fails
+	healthTimeout        time.Duration
 }
 
 func newDroplet(t *testing.T, c unit.Config) *droplet {
@@ -58,6 +61,7 @@ func newDroplet(t *testing.T, c unit.Config) *droplet {
 	d := &droplet{
 		t: t, root: t.TempDir(), port: strconv.Itoa(freeport.Port(t)), metadata: metadata.URL + "/",
 		target: container.Target{Address: netip.MustParseAddr("127.0.0.1"), Token: c.Token}, aptPatience: time.Hour,
+		healthTimeout: time.Hour,
 	}
 	d.client.Dial = func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, network, "127.0.0.1:"+d.port)
@@ -70,12 +74,12 @@ func newDroplet(t *testing.T, c unit.Config) *droplet {
 	for name := range strings.FieldsSeq("podman apt-get cloud-init dpkg nft sysctl sync fallocate mkswap swapon") {
 		d.check(os.Symlink(tool, filepath.Join(d.root, "bin", name)))
 	}
-	for name := range strings.FieldsSeq("bash sh cat env mkfifo seq sleep timeout") {
+	for name := range strings.FieldsSeq("bash sh cat env mkfifo prlimit seq setsid sleep timeout") {
 		path, err := exec.LookPath(name)
 		d.check(err)
 		d.check(os.Symlink(path, filepath.Join(d.root, "bin", name)))
 	}
-	d.unpack(c.UserData(), "config.json", "unit.pyz")
+	d.unpack(c.UserData())
 	d.write("meminfo", "MemTotal: 980000 kB\nSwapTotal: 0 kB\n")
 	d.write("vmstat", "oom_kill 5\n")
 	t.Cleanup(d.destroy)
@@ -90,16 +94,20 @@ func (d *droplet) destroy() {
 	}
 }
 
-// unpack writes the compressed files of user data under other names.
-func (d *droplet) unpack(userData string, names ...string) {
+// unpack writes the first two files of user data as cloud-init does, but under other names.
+func (d *droplet) unpack(userData string) {
 	d.t.Helper()
-	for i, match := range regexp.MustCompile(`gz\+b64\s+content: (\S+)`).FindAllStringSubmatch(userData, -1) {
-		r, err := gzip.NewReader(base64.NewDecoder(base64.StdEncoding, strings.NewReader(match[1])))
-		d.check(err)
-		content, err := io.ReadAll(r)
-		d.check(err)
-		d.write(names[i], string(content))
+	var parsed struct {
+		Files []struct{ Content string } `yaml:"write_files"`
 	}
+	d.check(yaml.Unmarshal([]byte(userData), &parsed))
+	d.write("config", parsed.Files[0].Content)
+
+	r, err := gzip.NewReader(base64.NewDecoder(base64.StdEncoding, strings.NewReader(parsed.Files[1].Content)))
+	d.check(err)
+	script, err := io.ReadAll(r)
+	d.check(err)
+	d.write("unit.pyz", string(script))
 }
 
 // boot starts the unit, after a power cut if it is running.
@@ -110,11 +118,11 @@ func (d *droplet) boot() {
 	python, err := exec.CommandContext(d.t.Context(), "python3", "-Sc", "import sys; print(sys.executable, end='')").Output()
 	d.check(err)
 	_ = os.Symlink(string(python), filepath.Join(d.root, "bin", "python3")) // it exists after the first boot
-	cmd := exec.CommandContext(d.t.Context(), string(python), "-ISB", "-X", "utf8", "-c", driver, d.root+"/config.json", d.port, "podman")
+	cmd := exec.CommandContext(d.t.Context(), string(python), "-ISB", "-X", "utf8", "-c", driver, d.root+"/config", d.port, "podman")
 	cmd.Env = []string{
 		"ROOT=" + d.root, "PATH=" + d.root + "/bin", "METADATA_URL=" + d.metadata,
 		"STATE_DIRECTORY=" + d.root + "/state", "RUNTIME_DIRECTORY=" + d.root + "/run",
-		"APT_SECONDS=" + strconv.Itoa(int(d.aptPatience.Seconds())),
+		"APT_SECONDS=" + strconv.Itoa(int(d.aptPatience.Seconds())), "HEALTH_SECONDS=" + strconv.Itoa(int(d.healthTimeout.Seconds())),
 	}
 	cmd.Stderr, cmd.SysProcAttr = d.t.Output(), &syscall.SysProcAttr{Setpgid: true}
 	d.check(cmd.Start())

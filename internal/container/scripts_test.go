@@ -92,7 +92,7 @@ func TestUnitFailsWhenAptKeepsFailing(t *testing.T) {
 }
 
 // agent is a background process that logs once the file `later` exists, and ends with the test's folder.
-const agent = `(cd "$ROOT"; while [ -e config.json ]; do [ ! -e later ] || { echo out; echo "error $TOKEN" >&2; echo alive; exit; }; sleep 0.05; done) &`
+const agent = `(cd "$ROOT"; while [ -e config ]; do [ ! -e later ] || { echo out; echo "error $TOKEN" >&2; echo alive; exit; }; sleep 0.05; done) &`
 
 func TestUnitLeavesBackgroundProcessOfSetupScriptRunning(t *testing.T) {
 	t.Parallel()

@@ -13,8 +13,8 @@ import (
 const (
 	maxUserData = 64 << 10 // DigitalOcean API v2, POST /v2/droplets, "user_data"
 	// reserve is the room for the token and the unit: the size of its first version, and 6 KiB to grow. It must not change, so that every
-	// version accepts the same pools.
-	reserve = 10_898 + 6<<10
+	// version accepts the same pools. The unit also has what Config.Size counts and UserData does not need.
+	reserve = 10_852 + 6<<10
 )
 
 // UserData returns the cloud-init configuration for a droplet of a pool. stored is the container of the droplet's template, and plain its
@@ -32,7 +32,7 @@ func UserData(st *inventory.State, p *inventory.Pool, stored, plain *inventory.C
 
 // SizeViolation returns a violation if a container with decrypted secrets does not fit into user data, and nil otherwise.
 func SizeViolation(plain *inventory.Container) *inventory.Violation {
-	size := len(configOf(plain).UserData()) - unit.FixedSize() + reserve
+	size := configOf(plain).Size() + reserve
 	if size <= maxUserData {
 		return nil
 	}
@@ -45,6 +45,7 @@ func configOf(plain *inventory.Container) *unit.Config {
 	c := &unit.Config{
 		Name: plain.Image, Image: plain.PinnedImage(), Command: plain.Command, Port: plain.Port, Env: plain.Env, Secrets: plain.Secrets,
 		Entrypoint: plain.Entrypoint, Init: plain.Init, MemoryMiB: plain.MemoryMiB(), StopSignal: plain.StopSignal,
+		HealthCommand:  plain.HealthCommand,
 		ReleaseCommand: plain.ReleaseCommand, ReleaseSeconds: int(time.Duration(schema.WithDefaults(*plain).ReleaseTimeout).Seconds()),
 	}
 	c.Jobs = map[string]unit.Job{}

@@ -23,6 +23,11 @@ create)
 	shift 2
 	printf '%s\0' "$@"
 	;;
+exec)
+	shift 3
+	"$@"
+	exit $?
+	;;
 start)
 	export PIDFILE="$RUNTIME_DIRECTORY/$4"
 	bash -c 'mapfile -d "" args <"$0"; echo $$ >"$PIDFILE"; exec env "${args[@]}"' "$ROOT/$4.args"

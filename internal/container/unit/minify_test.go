@@ -48,5 +48,5 @@ func TestMinifiedUnitIsItsSource(t *testing.T) {
 	if err != nil || len(diff) > 0 {
 		t.Errorf("the packed modules differ from their source (%v):\n%s", err, diff)
 	}
-	t.Log(FixedSize(), "bytes of user data")
+	t.Log(len(packedScript()), "bytes of user data")
 }

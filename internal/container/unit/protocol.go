@@ -9,9 +9,9 @@ const Port = 7439
 
 // Version is that of the protocol which new droplets speak. A droplet keeps its unit for life, so a version may only add to the protocol,
 // and clients must support all earlier ones. The first units report no version. Version 2 adds KillApp, version 3 JobPath,
-// version 4 CrashLog and the host scripts, version 5 clean exits and ReleaseStatus.LeftProcesses, version 6 connections, and version 7
-// Status.Listeners.
-const Version = 7
+// version 4 CrashLog and the host scripts, version 5 clean exits and ReleaseStatus.LeftProcesses, version 6 connections, version 7
+// Status.Listeners, and version 8 the health command.
+const Version = 8
 
 // A worker's exit with code 0 is clean if it ran for SteadyRun, or did so in one of its two runs before. It restarts after a second, and
 // stays Running and healthy meanwhile. Status.CleanExits counts those of the last CleanExitWindow.
@@ -23,6 +23,7 @@ const (
 // The unit's paths. All but HealthPath require the header "Authorization: Bearer TOKEN".
 const (
 	// HealthPath (GET) responds 200 once the application has run for five seconds, also while it is stopping, and 503 otherwise.
+	// The status is StatusCommandFails instead of 200 while a worker's Health is neither Healthy nor waived.
 	HealthPath = "/health"
 	// StatusPath (GET) returns a Status.
 	StatusPath = "/status"
@@ -106,6 +107,8 @@ type Status struct {
 	Busy bool `json:"busy,omitempty"`
 	// IsShuttingDown means that only the shutdown script makes the unit Busy.
 	IsShuttingDown bool `json:"shutting_down,omitempty"`
+	// Health is zero without a health command.
+	Health Health `json:"health,omitzero"`
 	// ReleaseID is that of the Config.
 	ReleaseID string        `json:"release_id,omitempty"`
 	Release   ReleaseStatus `json:"release"`

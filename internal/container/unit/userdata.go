@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"embed"
+	"encoding/ascii85"
 	"encoding/base64"
 	"encoding/json"
 	"hash/crc32"
@@ -38,7 +39,8 @@ type Config struct {
 	MemoryMiB  int      `json:"memory_mib,omitempty"` // negative for no limit
 	StopSignal string   `json:"stop_signal,omitempty"`
 	// IsWorker allows clean exits, and replaces an image's stop signal with SIGTERM if processes ignore it by default.
-	IsWorker bool `json:"worker,omitempty"`
+	IsWorker      bool     `json:"worker,omitempty"`
+	HealthCommand []string `json:"health_command,omitempty"`
 
 	ReleaseID      string   `json:"release_id,omitempty"`
 	ReleaseCommand []string `json:"release_command,omitempty"`
@@ -68,30 +70,52 @@ var (
 
 	cloudConfig     = withoutCommentLines(cloudConfigSource)
 	needrestartConf = strconv.Quote(withoutCommentLines(deploy.Needrestart()))
-	packedScript    = sync.OnceValue(func() string { return pack(zipapp(), gzip.BestCompression) })
+	packedScript    = sync.OnceValue(func() string {
+		return base64.StdEncoding.EncodeToString(compress(zipapp(), gzip.BestCompression)) // cloud-init's encoding gz+b64
+	})
 )
 
-// configKey precedes the Config in cloudConfig. Earlier versions indent it further.
-var configKey = regexp.MustCompile(`- path: /etc/doproxy-container\.json\n +permissions: '0600'\n +encoding: gz\+b64\n +content: `)
+var (
+	// configLine matches the Config in cloudConfig.
+	configLine = regexp.MustCompile(`- path: /etc/doproxy-container\.a85\n +permissions: '0600'\n +content: \|\n +(.*)`)
+	// base64ConfigLine matches it in the user data of units before version 8.
+	base64ConfigLine = regexp.MustCompile(`- path: /etc/doproxy-container\.json\n +permissions: '0600'\n +encoding: gz\+b64\n +content: (.*)`)
+)
 
 // UserData returns the cloud-init configuration that installs and starts the unit. The user's text is encoded, so no YAML parser,
-// template engine or shell interprets it.
+// template engine or shell interprets it. Ascii85 is a sixteenth shorter than cloud-init's base64, which leaves more room for the unit.
 func (c *Config) UserData() string {
-	config, _ := json.Marshal(c) //nolint:gosec // the droplet needs the password; strings and numbers cannot fail
-	// The level decides which pools fit, so it must not change.
-	packedConfig := pack(config, gzip.DefaultCompression)
-	return strings.NewReplacer("$NAME", strconv.QuoteToASCII(c.Name), "$CONFIG", packedConfig, "$SCRIPT", packedScript(),
+	compressed := c.compressed()
+	encoded := make([]byte, ascii85.MaxEncodedLen(len(compressed)))
+	encoded = encoded[:ascii85.Encode(encoded, compressed)]
+	return strings.NewReplacer("$NAME", strconv.QuoteToASCII(c.Name), "$CONFIG", string(encoded), "$SCRIPT", packedScript(),
 		"$PORT", strconv.Itoa(Port), "$PACKAGES", Packages, "$NEEDRESTART_CONF", needrestartConf).Replace(cloudConfig)
 }
 
-// ParseUserData returns the Config in the result of UserData, for simulators. ok is false for any other user data.
+// Size returns the bytes that a Config counts toward the limit for user data. They are those of the first unit's encoding, so that every
+// version accepts the same pools.
+func (c *Config) Size() int {
+	return len(strconv.QuoteToASCII(c.Name)) + base64.StdEncoding.EncodedLen(len(c.compressed()))
+}
+
+func (c *Config) compressed() []byte {
+	config, _ := json.Marshal(c) //nolint:gosec // the droplet needs the password; strings and numbers cannot fail
+	// The level decides which pools fit, so it must not change.
+	return compress(config, gzip.DefaultCompression)
+}
+
+// ParseUserData returns the Config in the result of any version's UserData, for simulators. ok is false for any other user data.
 func ParseUserData(userData string) (c Config, ok bool) {
-	key := configKey.FindStringIndex(userData)
-	if key == nil {
+	var compressed io.Reader
+	if m := configLine.FindStringSubmatch(userData); m != nil {
+		compressed = ascii85.NewDecoder(strings.NewReader(m[1]))
+	} else if m := base64ConfigLine.FindStringSubmatch(userData); m != nil {
+		compressed = base64.NewDecoder(base64.StdEncoding, strings.NewReader(m[1]))
+	} else {
 		return c, false
 	}
-	packed, _, _ := strings.Cut(userData[key[1]:], "\n")
-	r, err := gzip.NewReader(base64.NewDecoder(base64.StdEncoding, strings.NewReader(packed)))
+
+	r, err := gzip.NewReader(compressed)
 	if err != nil {
 		return c, false
 	}
@@ -100,7 +124,7 @@ func ParseUserData(userData string) (c Config, ok bool) {
 }
 
 // zipapp returns the modules and install-packages as an archive that Python can run. It must fit beside the largest Config, so it minifies
-// them, and leaves the compression to pack, which works across files.
+// them, and leaves the compression to gzip, which works across files.
 func zipapp() []byte {
 	var archive bytes.Buffer
 	w := zip.NewWriter(&archive)
@@ -126,16 +150,10 @@ func zipapp() []byte {
 	return archive.Bytes()
 }
 
-// pack applies cloud-init's encoding gz+b64.
-func pack(data []byte, level int) string {
-	var packed bytes.Buffer
-	w, _ := gzip.NewWriterLevel(&packed, level) // neither a constant level nor a buffer can fail
+func compress(data []byte, level int) []byte {
+	var compressed bytes.Buffer
+	w, _ := gzip.NewWriterLevel(&compressed, level) // neither a constant level nor a buffer can fail
 	_, _ = w.Write(data)
 	_ = w.Close()
-	return base64.StdEncoding.EncodeToString(packed.Bytes())
-}
-
-// FixedSize returns the bytes of user data that depend on this version of the unit, and not on its Config.
-func FixedSize() int {
-	return len(packedScript()) + len(cloudConfig) + len(Packages) + len(needrestartConf)
+	return compressed.Bytes()
 }

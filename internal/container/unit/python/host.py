@@ -129,14 +129,18 @@ class Host:
                  "--pids-limit=-1", "--sysctl=net.ipv4.ip_unprivileged_port_start=0",  # Docker's defaults, which images expect
                  *process_options(name, command, self.config, self.image), *options, *extra, "--", self.config["image"], *command)
 
+    def app_pid(self) -> int:
+        """Returns the first process of the application's last container, or 0."""
+        with contextlib.suppress(OSError, ValueError):
+            return int((self.memory / "app").read_text())
+        return 0
+
     def sockets(self, size: int = -1) -> str:
         """Returns up to `size` characters of each of the application's TCP tables."""
         text = ""
         for name in "tcp", "tcp6":
-            with contextlib.suppress(OSError, ValueError):
-                pid = int((self.memory / "app").read_text())
-                with open(memory.PROC / f"{pid}/net/{name}") as file:
-                    text += file.read(size)
+            with contextlib.suppress(OSError), open(memory.PROC / f"{self.app_pid()}/net/{name}") as file:
+                text += file.read(size)
         return text
 
     def listeners(self) -> list[str]:

@@ -7,11 +7,10 @@ import shlex
 import signal
 import subprocess
 import sys
-from pathlib import Path
 
 from host import Host
 from logs import Log
-from system import Failure
+from system import Failure, read_config
 
 
 def write_launcher(host: Host, config: str) -> None:
@@ -39,7 +38,7 @@ def attach(name: str, session: int) -> int:
 
 
 def main(config: str, *command: str) -> int:
-    host = Host(json.loads(Path(config).read_bytes()), [], Log([], sys.stderr.fileno()))
+    host = Host(read_config(config), [], Log([], sys.stderr.fileno()))
     name, session, desired = f"run-{os.getpid()}", os.getppid(), host.disk / "desired"
     for number in signal.SIGHUP, signal.SIGINT, signal.SIGTERM:
         signal.signal(number, lambda received, _: sys.exit(128 + received))

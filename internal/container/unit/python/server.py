@@ -14,7 +14,7 @@ import oneoff
 from jobs import Job
 from logs import MAX_LINES
 from supervisor import Unit
-from system import JSON, spawn
+from system import JSON, read_config, spawn
 
 CLOUD_INIT_LOG = Path("/var/log/cloud-init-output.log")
 
@@ -27,7 +27,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         unit, url = self.server.unit, urllib.parse.urlsplit(self.path)
         request = f"{self.command} {url.path}"
         if request == "GET /health":
-            return 200 if unit.is_healthy() else 503, {}
+            return unit.health_status(), {}
         if not hmac.compare_digest(self.headers.get("Authorization", "").encode(), b"Bearer " + unit.config["token"].encode()):
             return 401, {}
         query = dict(urllib.parse.parse_qsl(url.query))
@@ -46,6 +46,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
             unit.desire("stopped")
         elif request == "POST /kill":
             unit.kill()
+        elif request == "POST /waive":
+            unit.health.is_waived = True
+        elif request == "POST /restart" and query.get("seconds", "").isdecimal():
+            unit.restart(int(query["seconds"]))
         elif request != "GET /status":
             return 404, {}
         return 200, unit.status()
@@ -82,7 +86,7 @@ class Server(socketserver.ThreadingTCPServer):
 
 
 def main(config: str, port: str, *packages: str) -> None:
-    unit = Unit(json.loads(Path(config).read_bytes()), packages)
+    unit = Unit(read_config(config), packages)
     with contextlib.suppress(OSError), CLOUD_INIT_LOG.open("rb") as output:
         unit.logs["boot"].copy(output)
     unit.retry("find the private address", 1, unit.host.find_address)

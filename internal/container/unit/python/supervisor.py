@@ -1,4 +1,5 @@
 """Decides when the containers start and stop."""
+import contextlib
 import json
 import os
 import signal
@@ -8,6 +9,7 @@ from typing import Any, Callable, Sequence, TypeVar
 
 import oneoff
 import scripts
+from health import Health
 from host import Host, login
 from logs import Log
 from masking import secret_forms
@@ -15,7 +17,7 @@ from memory import OOMKills
 from options import stop_signal
 from system import JSON, Failure, spawn, write_synced
 
-VERSION = 7  # of the protocol
+VERSION = 8  # of the protocol
 HEALTHY_AFTER = 5  # seconds
 FIRST_DELAY, MAX_DELAY = 1, 15
 STEADY_RUN, CLEAN_EXIT_WINDOW = 3, 180  # seconds; see SteadyRun in protocol.go
@@ -37,6 +39,8 @@ class Unit:
         self.logs = {source: Log(secrets) for source in ("boot", "app", "crash", "exit")}
         self.host = Host(config, packages, self.logs["boot"])
         self.oom_kills = OOMKills(self.logs["app"])
+        self.health = Health(self.host, self.logs["app"])
+        self.kill_at = float("inf")  # the end of a restart's grace period
         self.lock = threading.Condition()
         self.state, self.message, self.restarts, self.exit_code = "installing", "", 0, 0
         self.started, self.is_exiting = 0.0, False
@@ -65,14 +69,39 @@ class Unit:
                     "clean_exits": len(self.recent_clean_exits()), "connected": self.connected, "connect_seconds": self.connect_seconds,
                     "usually_connected": self.connected_lead > 0, "listeners": self.host.listeners(),
                     "oom_kills": self.oom_kills.poll(), "busy": is_busy or self.shutdowns > 0,
-                    "shutting_down": not is_busy and self.shutdowns > 0}
+                    "shutting_down": not is_busy and self.shutdowns > 0, "health": self.health.status()}
 
     def recent_clean_exits(self) -> list[float]:
         return [at for at in self.clean_exits if time.monotonic() - at < CLEAN_EXIT_WINDOW]
 
-    def is_healthy(self) -> bool:
+    def health_status(self) -> int:
         with self.lock:
-            return self.state == "stopping" or self.state == "running" and time.monotonic() - self.started >= HEALTHY_AFTER
+            is_up = self.state == "stopping" or self.state == "running" and time.monotonic() - self.started >= HEALTHY_AFTER
+            if not is_up:
+                return 503
+            return 200 if self.health.allows_health() else 424
+
+    def watch_health(self) -> None:
+        while self.health.command:
+            self.health.await_turn()
+            if self.state == "running":
+                with contextlib.suppress(OSError):  # there may be no memory for a process
+                    self.health.check()
+
+    def restart(self, seconds: int) -> None:
+        with self.lock:
+            if self.state == "running" and self.health.is_unhealthy_for(seconds):
+                self.logs["app"].add("doproxy: restarting the worker, because its health command keeps failing")
+                self.kill_at = time.monotonic() + seconds
+                self.stop()
+
+    def stop(self) -> None:
+        self.state, self.stop_signal = "stopping", stop_signal(self.config, self.host.image)
+
+    def due_signal(self) -> int:
+        if self.state != "stopping":
+            return 0
+        return signal.SIGKILL if time.monotonic() > self.kill_at else self.stop_signal
 
     def watch_connections(self) -> None:
         """Notices a worker's connections that last. One with a wrong password is closed before the second sample."""
@@ -110,7 +139,7 @@ class Unit:
                     self.shutdowns += 1
                     spawn(self.run_shutdown)
             if desired == "stopped" and self.state == "running":
-                self.state, self.stop_signal = "stopping", stop_signal(self.config, self.host.image)
+                self.stop()
 
     def run_shutdown(self) -> None:
         """Runs the shutdown script once no container is left to log anything, unless a rollback needs the droplet first."""
@@ -165,6 +194,7 @@ class Unit:
         self.state = "pulling"
         self.retry("pull " + self.config["name"], 6, self.host.pull)
         spawn(self.watch_connections)
+        spawn(self.watch_health)
         crashes = 0
         while True:
             with self.lock:
@@ -178,8 +208,10 @@ class Unit:
                     continue
                 if self.state != "running":  # a clean exit does not interrupt its health
                     self.state, self.started = "running", time.monotonic()
+                    self.kill_at = float("inf")
+                    self.health.begin()
             began, began_monotonic = time.time(), time.monotonic()
-            code = self.host.attach("app", self.logs["app"], lambda: self.state == "stopping" and self.stop_signal)
+            code = self.host.attach("app", self.logs["app"], self.due_signal)
             with self.lock:
                 self.lock.notify_all()
                 if self.state == "stopping":

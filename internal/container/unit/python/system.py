@@ -1,5 +1,8 @@
 """Runs threads and commands, and writes files."""
+import base64
 import contextlib
+import gzip
+import json
 import os
 import signal
 import subprocess
@@ -22,6 +25,11 @@ def spawn(function: Callable[..., object], *args: object) -> threading.Thread:
     thread = threading.Thread(target=function, args=args, daemon=True)
     thread.start()
     return thread
+
+
+def read_config(path: str) -> JSON:
+    """Decodes the Config of userdata.go."""
+    return dict(json.loads(gzip.decompress(base64.a85decode(Path(path).read_bytes()))))
 
 
 def write_synced(path: Path, text: str = "") -> None:
