@@ -95,6 +95,8 @@ type Droplet struct {
 
 	// Boot is set while a container droplet boots.
 	Boot *Boot `json:"boot,omitempty"`
+	// HealthFailure is set while a worker does not pass its health command, even if a rollout has waived that.
+	HealthFailure *HealthFailure `json:"health_failure,omitempty"`
 
 	// StopRequested is when the leader decided to stop the container of a Deleting droplet, which no HAProxy has any more.
 	StopRequested time.Time `json:"stop_requested,omitzero"`

@@ -129,7 +129,17 @@ type Boot struct {
 	HasExited bool `json:"exited,omitempty"`
 	// ListensElsewhere means that the application runs, and that Message names the addresses that it listens on instead of its port.
 	ListensElsewhere bool `json:"listens_elsewhere,omitempty"`
+	// FailsHealthCommand means that a worker has had its time to start, and has not passed its health command.
+	FailsHealthCommand bool `json:"fails_health_command,omitempty"`
 	// Log is an excerpt of the relevant log, once the application has exited, or the boot has failed or is close to its deadline.
+	Log []string `json:"log,omitempty"`
+}
+
+// HealthFailure explains why a worker does not pass its health command.
+type HealthFailure struct {
+	// Message is a clause such as "the health command exited with code 1".
+	Message string `json:"message"`
+	// Log has the last lines of the first run that failed in this way.
 	Log []string `json:"log,omitempty"`
 }
 

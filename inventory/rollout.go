@@ -161,6 +161,10 @@ type Crash struct {
 	IsClean bool `json:"clean,omitempty"`
 	// IsUnconnected means that it is a worker that has not connected to any server, although the old ones have.
 	IsUnconnected bool `json:"unconnected,omitempty"`
+	// HealthFailure is HealthFailure.Message while the last run of a worker's health command has failed.
+	HealthFailure string `json:"health_failure,omitempty"`
+	// ExitCode is that of its container's last crash, or 0 if none is known.
+	ExitCode int `json:"exit_code,omitempty"`
 }
 
 // Baseline is how a pool worked before a rollout. The zero value is a pool without known problems.

@@ -90,6 +90,8 @@ type DropletChange struct {
 	Concurrency   *int      `json:"concurrency,omitempty"`
 	HideAddresses *string   `json:"hide_addresses,omitempty"`
 	HideFor       *Duration `json:"hide_for,omitempty"`
+
+	Container *ContainerBehaviour `json:"container,omitempty"` // sets the members that are not zero
 }
 
 // SetDroplet changes a droplet's behaviour or load, at once.

@@ -26,10 +26,17 @@ type ContainerBehaviour struct {
 	// Log is what the application prints when it starts. With LogEvery, it then prints "line 1", "line 2" and so on at that interval.
 	Log      string   `json:"log,omitempty"`
 	LogEvery Duration `json:"log_every,omitempty"`
-	// ExitAfter makes the application exit with 0 each time that it has run for so long. It restarts a second later.
-	ExitAfter Duration `json:"exit_after,omitempty"`
+	// ExitAfter makes the application exit with LateExitCode each time that it has run for so long. It restarts a second later.
+	ExitAfter    Duration `json:"exit_after,omitempty"`
+	LateExitCode int      `json:"late_exit_code,omitempty"`
 	// ConnectAfter is how long a worker runs before it has connected to its queue.
 	ConnectAfter Duration `json:"connect_after,omitempty"`
+	// A worker's health command prints HealthLog and exits with HealthExitCode, unless that is 0 and the worker has run for HealthyAfter.
+	// With HealthHangs, it times out.
+	HealthExitCode int      `json:"health_exit_code,omitempty"`
+	HealthLog      string   `json:"health_log,omitempty"`
+	HealthyAfter   Duration `json:"healthy_after,omitempty"`
+	HealthHangs    bool     `json:"health_hangs,omitempty"`
 	// Listens is the address on which the unit says that the application listens. Behaviour.NoApp closes the pool's own port.
 	Listens netip.AddrPort `json:"listens,omitzero"`
 	// StopTime is how long the application takes to exit after its stop signal.
@@ -102,6 +109,7 @@ type container struct {
 	ticks      int         // lines printed for LogEvery
 	nextExit   time.Time   // for ExitAfter; zero if none is due
 	cleanExits []time.Time // the recent ones
+	health     healthCheck
 	close      func()
 }
 
@@ -163,6 +171,7 @@ func (s *Sim) advanceContainer(d *droplet, now time.Time) {
 			c.log(unit.BootLog).add(now, b.PullError)
 		case unit.Running, unit.Crashed:
 			c.Started, c.ticks = now, 0
+			c.health = healthCheck{}
 			c.log(unit.AppLog).add(now, b.Log)
 		}
 	}
@@ -172,6 +181,7 @@ func (s *Sim) advanceContainer(d *droplet, now time.Time) {
 	}
 	c.advanceExits(b, now)
 	c.advanceConnection(b, now)
+	c.advanceHealth(b, now)
 	c.Status.Listeners = c.listeners(b)
 	if every := time.Duration(b.LogEvery); every > 0 && c.isRunning() {
 		due := int(now.Sub(c.Started) / every)

@@ -44,7 +44,10 @@ func signalName(signal string) string { return strings.TrimPrefix(strings.ToUppe
 
 // exitsCleanly reports whether the unit takes the exits of ExitAfter for clean ones.
 func (c *container) exitsCleanly(b ContainerBehaviour) bool {
-	return c.Config.IsWorker && !b.FirstUnit && time.Duration(b.ExitAfter) >= unit.SteadyRun
+	if b.FirstUnit || b.LateExitCode != 0 {
+		return false
+	}
+	return c.Config.IsWorker && time.Duration(b.ExitAfter) >= unit.SteadyRun
 }
 
 // exitsBeforeHealthy reports whether ExitAfter is a crash loop in which the application never passes a health check.
@@ -67,7 +70,7 @@ func (c *container) advanceExits(b ContainerBehaviour, now time.Time) {
 			c.cleanExits = append(c.cleanExits, c.nextExit)
 		} else {
 			c.Status.Restarts++
-			c.Status.ExitCode = 0
+			c.Status.ExitCode = b.LateExitCode
 			c.Started = restart
 		}
 		c.nextExit = restart.Add(runTime)

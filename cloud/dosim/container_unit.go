@@ -77,13 +77,16 @@ func (s *Sim) callUnit(d *droplet, r *http.Request) (status int, body any) {
 		if !c.isRunning() || now.Sub(c.Started) < healthyAfter || d.Behaviour.NoApp || d.Behaviour.Unhealthy {
 			return http.StatusServiceUnavailable, nil
 		}
+		if health := c.Status.Health; health.IsLacking() && !health.IsWaived {
+			return unit.StatusCommandFails, nil
+		}
 		return http.StatusOK, nil
 	case r.Header.Get("Authorization") != "Bearer "+c.Config.Token:
 		return http.StatusUnauthorized, nil
 	case r.URL.Path == unit.JobPath:
 		return s.callJob(d, r, now)
 	case r.Method == http.MethodPost:
-		if status = s.actOnUnit(d, unit.Action(r.URL.Path), now); d.Behaviour.Container.DropResponses {
+		if status = s.actOnUnit(d, r, now); d.Behaviour.Container.DropResponses {
 			return 0, nil
 		}
 		return status, c.Status
@@ -97,8 +100,8 @@ func (s *Sim) callUnit(d *droplet, r *http.Request) (status int, body any) {
 	return http.StatusNotFound, nil
 }
 
-func (s *Sim) actOnUnit(d *droplet, action unit.Action, now time.Time) (status int) {
-	switch c := d.Container; action {
+func (s *Sim) actOnUnit(d *droplet, r *http.Request, now time.Time) (status int) {
+	switch c := d.Container; unit.Action(r.URL.Path) {
 	case unit.RunRelease:
 		if c.Status.State != unit.Waiting {
 			return http.StatusConflict
@@ -122,6 +125,10 @@ func (s *Sim) actOnUnit(d *droplet, action unit.Action, now time.Time) (status i
 			c.StopAt = now.Add(c.stopTime(d.Behaviour.Container))
 			s.scheduleAdvance(c.StopAt, d.ID)
 		}
+	case unit.WaiveHealth:
+		c.Status.Health.IsWaived = true
+	case unit.RestartPath:
+		s.restartIfUnhealthy(d, r.FormValue("seconds"), now)
 	default:
 		return http.StatusNotFound
 	}

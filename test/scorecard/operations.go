@@ -119,9 +119,40 @@ func workers() []*Situation {
 		{Name: "worker never connects", IsBad: true, Old: connected, New: unconnected},
 		{Name: "worker crashes", IsBad: true, New: container(dosim.ContainerBehaviour{ExitCode: 1})},
 	}
+	all = append(all, checkedWorkers()...)
 	for _, s := range all {
 		s.Kinds = []Kind{Worker}
 		s.Rates = []float64{0}
 	}
 	return all
+}
+
+// checkedWorkers are releases of a worker that has a health command.
+func checkedWorkers() []*Situation {
+	healthyAfter := func(d time.Duration) App { return container(dosim.ContainerBehaviour{HealthyAfter: dosim.Duration(d)}) }
+	all := []*Situation{
+		{Name: "worker passes its health command"},
+		{Name: "worker passes its health command after 90 s", New: healthyAfter(90 * time.Second)},
+		{Name: "queue is down for 5 minutes of a deploy", script: deployDuringQueueOutage},
+		{Name: "worker takes no jobs", IsBad: true, New: healthyAfter(forever)},
+		{Name: "worker's health command hangs", IsBad: true, New: container(dosim.ContainerBehaviour{HealthHangs: true})},
+		{Name: "worker's image lacks its health command", IsBad: true, New: container(dosim.ContainerBehaviour{HealthExitCode: 127})},
+	}
+	for _, s := range all {
+		s.Container = "health_command: [check]"
+	}
+	return all
+}
+
+func deployDuringQueueOutage(s *site) int {
+	setExitCode := func(code int) {
+		for _, image := range []string{oldImage, newImage} {
+			b := dosim.Behaviour{Container: dosim.ContainerBehaviour{HealthExitCode: code}}
+			_ = s.Cloud.SetBehaviour(s.Context(), dosim.Selector{UserData: image}, b) // the behaviour is valid
+		}
+	}
+	setExitCode(1)
+	end := time.Now().Add(5 * time.Minute)
+	s.when(func() bool { return time.Now().After(end) }, func() { setExitCode(0) })
+	return s.deploy()
 }

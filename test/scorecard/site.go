@@ -102,7 +102,8 @@ func (r Run) poolsBefore() string {
 	case Shift:
 		return r.pool("shop", oldImage, hosts+", split: [{pool: next, weight: 0}]") + r.pool("next", newImage, "target_only: true")
 	case Worker:
-		return "- {name: shop, worker: true, min: 1, template: {container: {image: '" + oldImage + "', command: [work]}}}\n"
+		keys := "image: '" + oldImage + "', command: [work], " + r.Container
+		return "- {name: shop, worker: true, min: 1, template: {container: {" + keys + "}}}\n"
 	}
 	return r.pool("shop", oldImage, hosts) + r.OtherPools
 }

@@ -75,6 +75,9 @@ func countProofs(p *draft.Pool) (n int) {
 			p.View.Nodes.Health(m.Droplet) != inventory.Up {
 			continue
 		}
+		if m.HealthFailure != nil { // it is up only because its health command is waived
+			continue
+		}
 		reliable, lasting := served.Add(time.Duration(p.RolloutPolicy.MinHealthyTime)), served.Add(p.View.Settings.EarlyDeath)
 		isHealed := m.Replaces != "" && m.Cause != nil && m.Cause.Identity == inventory.CauseHealing
 		switch {

@@ -114,7 +114,9 @@ func (pr *poolReconciler) advanceBooting(m *draft.Droplet) {
 // removeBooting starts the removal of a droplet that never served.
 func (pr *poolReconciler) removeBooting(m *draft.Droplet, reason inventory.DropletReason, message string) {
 	phase := inventory.Deleting
-	if pr.pool.MayServeUnseen(m) {
+	// A worker takes jobs for as long as it waits for its health command.
+	mayHaveJob := observe.HasAddress(m.Droplet) && release.HasHealthCommand(pr.view.State, pr.pool.Stored(), m.Droplet)
+	if mayHaveJob || pr.pool.MayServeUnseen(m) {
 		phase = inventory.Draining
 	}
 	pr.pool.SetPhase(m, phase, reason, message)
@@ -214,6 +216,9 @@ func (pr *poolReconciler) advanceDeleting(m *draft.Droplet) {
 // isBootDeadlineSuspended reports whether a booting droplet is in a failed region, probes whether there is an outage, or waits for one
 // to end.
 func isBootDeadlineSuspended(p *draft.Pool, d *inventory.Droplet) bool {
+	if release.AwaitsPeers(p.View.State, d) {
+		return true
+	}
 	return p.IsRegionDown(d.Region) || p.Regions.Elsewhere == observe.ElsewhereUnknown || release.IsInOutage(p.Rollout())
 }
 

@@ -57,6 +57,9 @@ func (in input) bootOf(d *inventory.Droplet) *inventory.Boot {
 	case isWaiting && !r.State.IsDone():
 		return &inventory.Boot{State: inventory.BootHeld, Message: "waiting for " + cmp.Or(in.obstacle(), "the release command")}
 	}
+	if in.awaitsHealthCommand(o) {
+		return in.checkedBoot(d, o)
+	}
 	if isWaiting && r.ID == "" {
 		return cmp.Or(in.heldBoot(d), in.reportedBoot(d, o))
 	}
@@ -131,8 +134,7 @@ func (in input) reportedBoot(d *inventory.Droplet, o observation) *inventory.Boo
 		boot.ListensElsewhere = true
 	case s.Restarts > 0:
 		c := cmp.Or(in.containerOf(d), new(inventory.Container))
-		hint := cmp.Or(missingProgramHint(c.Entrypoint, c.Command, o.log), exitHint(s.ExitCode, o.log))
-		boot.Message = fmt.Sprintf("the container exited with code %d%s", s.ExitCode, hint)
+		boot.Message = describeExit(c, s.ExitCode, o.log)
 	case in.isNearDeadline(d) && s.State != unit.Waiting:
 		boot.Message = "the container is " + sanitize(string(s.State))
 	case s.State == unit.Waiting || d.Boot != nil && in.now.Sub(o.notStarted) < in.startGrace():
@@ -150,18 +152,19 @@ func (in input) reportedBoot(d *inventory.Droplet, o observation) *inventory.Boo
 	return boot
 }
 
-// exitHints explain the exit codes that usually come without an error in the log.
-var exitHints = map[int]string{0: " (its command must stay in the foreground)", 137: " (killed, probably for lack of memory)"}
-
 // needsPID1 matches the errors of s6-overlay and other init systems that are not the first process.
 var needsPID1 = regexp.MustCompile(`(?i)\b(?:only|must)\b.* as pid 1\b`)
 
-// exitHint explains an exit, given the log before it.
-func exitHint(code int, log []string) string {
-	if slices.ContainsFunc(log, needsPID1.MatchString) {
-		return " (it must be PID 1: set template.container.init to false)"
+// describeExit explains an exit, given the log before it.
+func describeExit(c *inventory.Container, code int, log []string) string {
+	hint := missingProgramHint(c.Entrypoint, c.Command, log)
+	if hint == "" && slices.ContainsFunc(log, needsPID1.MatchString) {
+		hint = " (it must be PID 1: set template.container.init to false)"
 	}
-	return exitHints[code]
+	if hint == "" {
+		return release.DescribeExit(code)
+	}
+	return fmt.Sprintf("the container exited with code %d%s", code, hint)
 }
 
 // programNotFound matches the error of the init process, which does not name the program.
@@ -204,7 +207,7 @@ func (in input) isNearDeadline(d *inventory.Droplet) bool {
 func (in input) withBoot(d *inventory.Droplet, boot *inventory.Boot) *inventory.Droplet {
 	old := d.Boot
 	if old == boot || old != nil && boot != nil && old.State == boot.State && old.Message == boot.Message &&
-		old.HasExited == boot.HasExited && (len(old.Log) > 0 || len(boot.Log) == 0) {
+		old.HasExited == boot.HasExited && old.FailsHealthCommand == boot.FailsHealthCommand && (len(old.Log) > 0 || len(boot.Log) == 0) {
 		return d
 	}
 	next := *d

@@ -71,7 +71,7 @@ func (c *controller) watchExits(v control.View, out *control.Plan) {
 			if code := w.status.ExitCode; v.Now.Sub(w.loopedAt) < loopWindow {
 				out.Report.Conditions = append(out.Report.Conditions, inventory.Condition{
 					Key: "crash " + d.Name, Type: condition.DropletCrashLoop, Pool: p.Name, Droplet: d.Name,
-					Message: fmt.Sprintf("%s is in a crash loop: the container exited with code %d%s", d.Name, code, exitHints[code]),
+					Message: d.Name + " is in a crash loop: " + release.DescribeExit(code),
 					Fix:     "see `doproxy logs --app --pool " + p.Name + "`",
 				})
 			}

@@ -1,6 +1,7 @@
 package release
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -41,6 +42,8 @@ type observation struct {
 	hasRun      bool        // it once reported a run, which it forgets if its disk is rebuilt
 	rejected    time.Time   // the first of the consecutive requests during which the application rejected its health check
 	isBusy      bool
+	// These are those of release.Container.
+	checkStarted, checkFailed time.Time
 }
 
 // with returns the observation after a request completes.
@@ -58,7 +61,7 @@ func (o observation) with(r response, now time.Time) observation {
 		o.firstExit = now
 	}
 	o.response, o.heard, o.hasRun = r, now, o.hasRun || r.status.Release.State != ""
-	return o
+	return o.withHealth(r.status, now)
 }
 
 // isCurrent reports whether the last completed request got a response.
@@ -107,35 +110,60 @@ func plan(in input) (d decision) {
 		return in.apply(t)
 	}
 	in.reports = in.containers()
-	compared := in.comparedWorkers()
-	runner, witnesses := in.pool.RunningRelease().Runner, in.witnesses()
+	compared, witnesses := in.comparedWorkers(), in.witnesses()
 	d.isWaiting = slices.ContainsFunc(in.pool.Releases, isUnsettled)
 	for _, droplet := range in.droplets() {
-		o, interval := in.seen[droplet.Name], pollInterval
-		switch {
-		case droplet.Phase == inventory.Booting && in.containerOf(droplet) != nil:
-			if next := in.withBoot(droplet, in.bootOf(droplet)); next != droplet && len(d.droplets) < maxWrites {
-				d.droplets = append(d.droplets, next)
-			}
-		case droplet.Name == runner:
-		case o.heard.IsZero() && slices.Contains(witnesses, droplet):
-			interval = witnessInterval
-		case in.isJudged(droplet):
-			if d.exits.IsEmpty() {
-				d.exits = in.recordExits(droplet)
-			}
-		case compared[droplet.Name]:
-		default:
+		interval := in.pollInterval(droplet, witnesses, compared)
+		if interval == 0 {
 			continue
 		}
 		d.isWaiting = true
-		if droplet.PrivateIPv4.IsValid() && !o.isBusy && in.now.Sub(o.sent) >= interval {
-			_, isRejected := in.rejectedCheck(droplet)
-			needsLog := isRejected || in.isNearDeadline(droplet) || in.hasCrashed(droplet)
-			d.requests = append(d.requests, request{droplet, in.actionFor(droplet), needsLog, isRejected})
+
+		if next := in.nextRecord(droplet); next != droplet && len(d.droplets) < maxWrites {
+			d.droplets = append(d.droplets, next)
+		}
+		if in.isJudged(droplet) && d.exits.IsEmpty() {
+			d.exits = in.recordExits(droplet)
+		}
+		if o := in.seen[droplet.Name]; droplet.PrivateIPv4.IsValid() && !o.isBusy && in.now.Sub(o.sent) >= interval {
+			d.requests = append(d.requests, in.requestFor(droplet))
 		}
 	}
 	return d
+}
+
+// pollInterval returns how often a droplet's unit is polled, or 0 if it is not.
+func (in input) pollInterval(d *inventory.Droplet, witnesses []*inventory.Droplet, compared map[string]bool) time.Duration {
+	switch {
+	case in.isBooting(d), d.Name == in.pool.RunningRelease().Runner:
+		return pollInterval
+	case in.seen[d.Name].heard.IsZero() && slices.Contains(witnesses, d):
+		return witnessInterval
+	case in.isJudged(d), compared[d.Name]:
+		return pollInterval
+	case in.needsHealthPolls(d):
+		return downInterval
+	}
+	return 0
+}
+
+func (in input) isBooting(d *inventory.Droplet) bool {
+	return d.Phase == inventory.Booting && in.containerOf(d) != nil
+}
+
+// nextRecord returns a droplet with what its unit has reported, or d itself if that is nothing new.
+func (in input) nextRecord(d *inventory.Droplet) *inventory.Droplet {
+	if in.isBooting(d) {
+		d = in.withBoot(d, in.bootOf(d))
+	}
+	return in.withHealthFailure(d)
+}
+
+func (in input) requestFor(d *inventory.Droplet) request {
+	_, isRejected := in.rejectedCheck(d)
+	failsHealthCommand := d.Phase == inventory.Booting && d.HealthFailure != nil
+	needsLog := isRejected || failsHealthCommand || in.isNearDeadline(d) || in.hasCrashed(d)
+	return request{d, cmp.Or(in.actionFor(d), in.healthAction(d)), needsLog, isRejected}
 }
 
 // containers returns the evidence about the pool's containers.
@@ -151,15 +179,23 @@ func (in input) containers() release.Containers {
 			FirstCrash: o.firstExit, CleanExits: s.CleanExits, IsSteady: isFresh && s.State == unit.Running && !mayHaveExited,
 			IsUnconnected: in.pool.Worker && isFresh && s.IsUnconnected(),
 			IsConnected:   isFresh && s.IsConnected, ConnectedAfter: time.Duration(s.ConnectSeconds) * time.Second,
-			IsUsuallyConnected: s.IsUsuallyConnected,
+			IsUsuallyConnected: s.IsUsuallyConnected, CheckStarted: o.checkStarted, CheckFailed: o.checkFailed,
 		}
 	}
 	return all
 }
 
-// comparedWorkers returns the names of the old workers that must be polled, because a new one has exited cleanly or has not connected.
+// comparedWorkers returns the names of the old workers that must be polled, because a new one has exited cleanly, has not connected or
+// does not pass its health command.
 func (in input) comparedWorkers() map[string]bool {
 	names := map[string]bool{}
+	isFailing := func(d *inventory.Droplet) bool { return d.Phase == inventory.Booting && d.HealthFailure != nil }
+	if slices.ContainsFunc(in.droplets(), isFailing) {
+		for _, old := range release.CheckedOldWorkers(in.state, in.pool) {
+			names[old.Name] = true
+		}
+	}
+
 	for _, d := range in.droplets() {
 		isSuspect := in.reports[d.Name].CleanExits > 0 || in.reports[d.Name].IsUnconnected
 		if !isSuspect || !release.IsJudged(in.state, in.pool, d) {
@@ -172,7 +208,7 @@ func (in input) comparedWorkers() map[string]bool {
 	return names
 }
 
-// recordExits returns the writes for the exits and the connection of a droplet that is judged.
+// recordExits returns the writes for the exits, the connection and the health command of a droplet that is judged.
 func (in input) recordExits(d *inventory.Droplet) release.Writes {
 	o := in.seen[d.Name]
 	if release.AreCleanExitsFatal(in.state, in.pool, d, in.reports) {
@@ -181,7 +217,10 @@ func (in input) recordExits(d *inventory.Droplet) release.Writes {
 	if w := release.RecordConnection(in.state, in.pool, d, in.reports, in.elapsed(d.Served), o.log); !w.IsEmpty() {
 		return w
 	}
-	return release.RecordExits(in.state, in.pool, d, o.exits, o.log, in.now)
+	if w := release.RecordHealthCommand(in.state, in.pool, d, in.lastHealthFailure(d), in.now); o.isCurrent() && !w.IsEmpty() {
+		return w
+	}
+	return release.RecordExits(in.state, in.pool, d, o.exits, o.status.ExitCode, o.log, in.now)
 }
 
 // isJudged reports whether the exits of a serving container count against its release.

@@ -41,6 +41,7 @@ func findShellSyntax(pool string, c *inventory.Container) (all []Conflict) {
 	check("entrypoint", nil, c.Entrypoint)
 	check("command", c.Entrypoint, c.Command)
 	check("release_command", c.Entrypoint, c.ReleaseCommand)
+	check("health_command", nil, c.HealthCommand) // it does not pass through the entrypoint
 	for i, job := range c.Jobs {
 		check(fmt.Sprintf("jobs[%d].command", i), c.Entrypoint, job.Command)
 	}

@@ -2,6 +2,7 @@
 package healthcheck
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 )
@@ -22,12 +23,15 @@ var failures = map[string]string{
 // OfWorker follows the HTTP status of a worker's check. It comes from the droplet's status unit, because a worker serves no HTTP.
 const OfWorker = ", worker"
 
+// workerFailures explains the statuses of the unit's HealthPath.
+var workerFailures = map[string]string{"L7STS/503": "the container is not running", "L7STS/424": "the health command does not pass"}
+
 // Describe returns why a health check failed, such as "connection refused on port 8080". The result is as nodes report it: "L4CON" or
 // "L7STS/400, Host: localhost". A port of 0 is omitted. Describe returns "" for a check that passed or has not run, and an unknown code
 // unchanged.
 func Describe(result string, port uint16) string {
-	if strings.HasSuffix(result, OfWorker) {
-		return "the container is not running"
+	if code, isWorker := strings.CutSuffix(result, OfWorker); isWorker {
+		return cmp.Or(workerFailures[code], "the worker is not healthy") // HAProxy clears the status while the next check runs
 	}
 	result, host, hasHost := strings.Cut(result, ", Host: ")
 	code, status, _ := strings.Cut(result, "/")
@@ -63,6 +67,8 @@ func MemberFix(result string) string {
 // Fix returns what to look at when a check keeps failing with this result.
 func Fix(result string) string {
 	switch {
+	case strings.HasSuffix(result, OfWorker):
+		return "see `doproxy logs --app`"
 	case IsConnectError(result):
 		return "if the application should be running by now, check backend.port, the firewall, and /var/log/cloud-init-output.log on the droplet"
 	case strings.HasPrefix(result, "L6"):

@@ -54,6 +54,9 @@ func Begin(st *inventory.State, in Intent, now time.Time) Writes {
 	next.FirstRelease = s.firstRelease()
 	if s.isNewTemplate() && next.Template.IsEquivalent(&current.Template) {
 		next.CheckRun = s.checkRun()
+		if retry := RetryUnguarded(st, next, now); in.SkipsGuard && !retry.IsEmpty() {
+			return retry
+		}
 		return Writes{Pool: next, Rollout: join(st, in)}
 	}
 
@@ -139,7 +142,7 @@ func baselineOf(st *inventory.State, p *inventory.Pool) (b inventory.Baseline) {
 			continue
 		}
 		serving++
-		if isReportedDown(st, d) || isInCrashLoop(st, d) {
+		if isReportedDown(st, d) || failsUnseen(st, d) {
 			failing++
 		}
 	}

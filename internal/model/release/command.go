@@ -1,8 +1,10 @@
 package release
 
 import (
+	"fmt"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -37,6 +39,21 @@ func Resume(st *inventory.State, p *inventory.Pool, now time.Time) *inventory.Ro
 	next.Since = now
 	next.Baseline = baselineOf(st, p)
 	return &next
+}
+
+// RetryUnguarded returns the writes that retry a worker's failed rollout without its guard. A web pool needs none, because its guard rolls
+// back, so that a repeated deploy is a new rollout. Only `rollout resume` repeats a release command.
+func RetryUnguarded(st *inventory.State, p *inventory.Pool, now time.Time) Writes {
+	hasFailed := StateOf(st, p) == Failed && !p.CurrentRelease().State.NeedsOperator()
+	if !p.Worker || !hasFailed || CurrentRollout(st, p).SkipsGuard {
+		return Writes{}
+	}
+
+	w := Writes{Pool: new(*p), Rollout: Resume(st, p, now)}
+	w.Pool.ClearFailures()
+	w.Rollout.SkipsGuard = true
+	w.addEvent(condition.RolloutResumed, p.Name, fmt.Sprintf("generation %d is retried without its guard, by request", w.Rollout.Generation), "")
+	return w
 }
 
 // ResumeReplacements ends the stop that a bad replacement for max_age or rebalancing caused. r may be nil.

@@ -1,6 +1,7 @@
 package release
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -22,6 +23,7 @@ func (m *machine) completeIfDone(decision Decision) {
 }
 
 func (m *machine) complete(decision Decision) {
+	measured := cmp.Or(decision.Guard, m.healthCommandResult())
 	r := m.editRollout()
 	r.Phase = inventory.RolloutComplete
 	r.Since = m.Now
@@ -32,7 +34,7 @@ func (m *machine) complete(decision Decision) {
 		return
 	}
 
-	r.Guard = finalGuard(m.Pool, r, decision.Guard)
+	r.Guard = finalGuard(m.Pool, r, measured)
 	if r.Guard == nil && m.needsGuardResult() { // as when all droplets are protected or adopted
 		r.Guard = &inventory.GuardResult{Verdict: inventory.VerdictInconclusive, Message: "none of its droplets was watched"}
 	}
@@ -91,7 +93,7 @@ func (m *machine) isReplaced() bool {
 // and has no requests to judge. A rollback therefore replaces workers immediately, but ends only once they have stayed up.
 func (m *machine) isShownToWork(d Droplet) bool {
 	if m.Pool.Worker && m.permit.WaivesProof {
-		return m.hasServedLongEnough(d)
+		return m.hasServedLongEnough(d) && m.hasPassed(m.healthCommandDeadline(d))
 	}
 	return m.isAvailable(d)
 }

@@ -31,7 +31,7 @@ func Conditions(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, no
 		return found("replacements", condition.RolloutReplacementsStopped, message,
 			"apply a fixed template, or retry with `doproxy resume "+p.Name+"`")
 	case IsSiteDown(st, r, now):
-		return found("rollout outage", condition.RolloutOutage, SiteDownMessage(r), ReturnAdvice(st, r))
+		return found("rollout outage", condition.RolloutOutage, SiteDownMessage(st, r), ReturnAdvice(st, r))
 	case state == Complete && r.Outage != nil:
 		return found("rollout outage", condition.RolloutOutage, "a replacement in pool "+p.Name+" waits: "+r.Outage.Message, checkShared)
 	}
@@ -81,6 +81,9 @@ func MayBeSiteDown(st *inventory.State, r *inventory.Rollout, now time.Time) boo
 	if !IsSuspect(r, now) {
 		return false
 	}
+	if isWorkerPool(st, r.Pool) {
+		return isHealthFailureShared(st.PoolDroplets(r.Pool))
+	}
 	report := verdict.ReportOf(st, r.Pool)
 	if r.Guard.IsRegression && report.Ratio() >= verdict.Health.Ratio {
 		return true
@@ -108,7 +111,10 @@ func hasSourceNoWayBack(st *inventory.State, p *inventory.Pool) bool {
 }
 
 // SiteDownMessage describes a rollout that EndedInOutage.
-func SiteDownMessage(r *inventory.Rollout) string {
+func SiteDownMessage(st *inventory.State, r *inventory.Rollout) string {
+	if isWorkerPool(st, r.Pool) {
+		return fmt.Sprintf("generation %d of pool %s is in service, and its workers are not healthy: %s", r.Generation, r.Pool, r.Guard.Message)
+	}
 	if r.Guard.IsRegression {
 		return fmt.Sprintf("generation %d of pool %s is in service, and fails requests that generation %d did not: %s",
 			r.Generation, r.Pool, r.Generation-1, r.Guard.Message)
@@ -144,6 +150,9 @@ func ReturnAdvice(st *inventory.State, r *inventory.Rollout) string {
 	}
 	p := st.Pools.Get(r.Pool)
 	caveat := RollbackCaveat(st, p, previous)
+	if isWorkerPool(st, r.Pool) {
+		return "check the queue that the workers use; if it works, return to the previous release with `" + command + "`" + caveat
+	}
 	if !hasFailedRequests(previous) {
 		return "return to the previous release with `" + command + "`" + caveat
 	}

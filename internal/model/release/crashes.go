@@ -113,9 +113,11 @@ func IsJudged(st *inventory.State, p *inventory.Pool, d *inventory.Droplet) bool
 	return !isStopped && IsNew(st, r, d)
 }
 
-// RecordExits returns the writes that add the exits of a serving container to the evidence. exits are their times, oldest first, and log
-// explains them. Each exit restarts the droplet's min_healthy_time.
-func RecordExits(st *inventory.State, p *inventory.Pool, d *inventory.Droplet, exits []time.Time, log []string, now time.Time) Writes {
+// RecordExits returns the writes that add the exits of a serving container to the evidence. exits are their times, oldest first. code and
+// log explain the last one. Each exit restarts the droplet's min_healthy_time.
+func RecordExits(
+	st *inventory.State, p *inventory.Pool, d *inventory.Droplet, exits []time.Time, code int, log []string, now time.Time,
+) Writes {
 	r := CurrentRollout(st, p)
 	exits = slices.DeleteFunc(slices.Clone(exits), func(at time.Time) bool { return !at.After(timing.Later(d.Served, r.Since)) })
 
@@ -125,6 +127,7 @@ func RecordExits(st *inventory.State, p *inventory.Pool, d *inventory.Droplet, e
 		isBlamed := keepsExiting && r.Outage == nil
 		crash.Recovered = timing.Later(crash.Recovered, exits[len(exits)-1])
 		crash.IsFatal = crash.IsFatal || isBlamed
+		crash.ExitCode = code
 	}
 	return recordCrash(st, r, d, crash, log)
 }

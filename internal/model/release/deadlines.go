@@ -42,6 +42,7 @@ func (m *machine) rolloutDeadlines() (all []time.Time) {
 
 func (m *machine) dropletDeadlines() (all []time.Time) {
 	for _, d := range m.Droplets {
+		all = append(all, m.healthCommandDeadline(d))
 		if at, isHealthy := m.provenAt(d); isHealthy {
 			all = append(all, at)
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -85,13 +86,14 @@ func (d Droplet) isUp() bool {
 }
 
 // HealthySince returns when a droplet's min_healthy_time began: when it first served, or last recovered from a failed health check or an
-// exit. isHealthy is false until its recovery is recorded, or a worker's awaited connection. r may be nil.
+// exit. isHealthy is false until its recovery is recorded, or a worker's awaited connection or health command. r may be nil.
 func HealthySince(r *inventory.Rollout, d *inventory.Droplet) (since time.Time, isHealthy bool) {
 	if r == nil {
 		return d.Served, true
 	}
 	crash := r.Crashes[d.Name]
-	return timing.Later(d.Served, crash.Recovered), crash.Since.IsZero() && !crash.IsUnconnected
+	isAwaited := crash.IsUnconnected || crash.HealthFailure != ""
+	return timing.Later(d.Served, crash.Recovered), crash.Since.IsZero() && !isAwaited
 }
 
 // healthyFor returns when a droplet that stays healthy has been so for a duration.
@@ -151,6 +153,8 @@ func (m *machine) countLatest(isCounted func(Droplet) bool) int {
 func (m *machine) namesOf(isSelected func(Droplet) bool) []string {
 	return names(slices.DeleteFunc(m.staying(), func(d Droplet) bool { return !isSelected(d) }))
 }
+
+func listNames(droplets []Droplet) string { return prose.List(names(droplets), listedNames) }
 
 func names(droplets []Droplet) (sorted []string) {
 	for _, d := range droplets {

@@ -1,6 +1,7 @@
 package release
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -40,6 +41,18 @@ type Container struct {
 	ConnectedAfter time.Duration
 	// IsUsuallyConnected means that it has held a connection for most of the time that it ran, even if it holds none now.
 	IsUsuallyConnected bool
+	// CheckStarted is since when a worker has run without passing its health command, or zero. CheckFailed is when its last result was last
+	// seen to be a failure.
+	CheckStarted time.Time
+	CheckFailed  time.Time
+}
+
+// exitHints explain the exit codes that usually come without an error in the log.
+var exitHints = map[int]string{0: " (its command must stay in the foreground)", 137: " (killed, probably for lack of memory)"}
+
+// DescribeExit returns a clause about a container's exit.
+func DescribeExit(code int) string {
+	return fmt.Sprintf("the container exited with code %d%s", code, exitHints[code])
 }
 
 // Containers has the reports of a pool's droplets, by name.
@@ -51,7 +64,7 @@ func IsBootFatal(st *inventory.State, p *inventory.Pool, d *inventory.Droplet, r
 		return false
 	}
 	own := reports[d.Name]
-	if own.HasFailed {
+	if own.HasFailed || isHealthCommandFatal(st, p, d, reports, now) {
 		return true
 	}
 	if !own.IsCrashed || !isBootLooping(st, d, reports) {

@@ -58,15 +58,25 @@ func (m *machine) healthFailure() Decision {
 		return Decision{}
 	}
 
-	message := prose.List(crashed, listedNames) + " served and then failed the health check"
-	if m.Rollout.Crashes[crashed[0]].IsClean {
-		message = prose.List(crashed, listedNames) + " kept exiting with code 0, and the old workers with the same command did not"
-	} else if check != "" {
-		message += " (" + healthcheck.Describe(check, 0) + ")"
-	} else if m.Pool.Template.Container != nil {
-		message = prose.List(crashed, listedNames) + " served and then crashed"
+	how := m.describeCrash(m.Rollout.Crashes[crashed[0]], check)
+	return Decision{Verdict: Bad, Reason: Crashed, Message: prose.List(crashed, listedNames) + " " + how}
+}
+
+// describeCrash says what droplets did that count as crashed. check is a health check that one of them fails, or "".
+func (m *machine) describeCrash(crash inventory.Crash, check string) string {
+	switch {
+	case crash.IsClean:
+		return "kept exiting with code 0, and the old workers with the same command did not"
+	case crash.HealthFailure != "":
+		return "ran and then became unhealthy: " + crash.HealthFailure
+	case crash.ExitCode != 0:
+		return "served and then crashed: " + DescribeExit(crash.ExitCode)
+	case check != "":
+		return "served and then failed the health check (" + healthcheck.Describe(check, 0) + ")"
+	case m.Pool.Template.Container != nil:
+		return "served and then crashed"
 	}
-	return Decision{Verdict: Bad, Reason: Crashed, Message: message}
+	return "served and then failed the health check"
 }
 
 // bootFailure returns why the new droplets do not start, or the zero Decision. In a rollout without a canary, only containers show that
@@ -104,7 +114,7 @@ func (m *machine) canaryBootFailure() Decision {
 // failedBoot returns the decision about a new droplet that is being deleted because it never became healthy, if there is one.
 func (m *machine) failedBoot() Decision {
 	for _, d := range m.Droplets {
-		if m.isNew(d) && d.Phase == inventory.Deleting && d.ReasonType == inventory.ReasonUnhealthy {
+		if m.isNew(d) && d.Phase.Leaving() && d.ReasonType == inventory.ReasonUnhealthy {
 			return Decision{Verdict: Bad, Reason: BootFailed, Message: fmt.Sprintf("%s was %s", d.Name, d.Reason), Log: bootLog(d)}
 		}
 	}
@@ -162,7 +172,7 @@ func (m *machine) areNewDown() bool {
 // nothing before that.
 func (m *machine) failsToStart(d Droplet) bool {
 	if d.Boot != nil {
-		return d.Boot.HasExited
+		return d.Boot.HasExited || d.Boot.FailsHealthCommand
 	}
 	return !m.Pool.Worker && healthcheck.IsErrorResponse(d.FailedCheck)
 }
@@ -184,7 +194,7 @@ func (m *machine) areMostOldDown() bool {
 			continue
 		}
 		old++
-		if d.WasDown || isInCrashLoop(m.State, d.Droplet) {
+		if d.WasDown || failsUnseen(m.State, d.Droplet) {
 			down++
 		}
 	}
@@ -208,6 +218,11 @@ func (m *machine) healthOutage() *inventory.RolloutOutage {
 		return outage
 	}
 	return nil
+}
+
+// failsUnseen reports whether the leader has found a fault that a droplet's health check may miss.
+func failsUnseen(st *inventory.State, d *inventory.Droplet) bool {
+	return d.HealthFailure != nil || isInCrashLoop(st, d)
 }
 
 // isInCrashLoop reports whether the leader has found that a droplet's container keeps exiting.

@@ -11,7 +11,7 @@ import (
 func (w *world) exit(pool string) {
 	for _, d := range w.droplets(pool) {
 		if IsNew(w.st, w.rollout(pool), d) {
-			w.commit(RecordExits(w.st, w.pool(pool), d, []time.Time{w.now}, nil, w.now))
+			w.commit(RecordExits(w.st, w.pool(pool), d, []time.Time{w.now}, 1, nil, w.now))
 		}
 	}
 }

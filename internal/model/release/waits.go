@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
@@ -33,7 +32,7 @@ func (m *machine) wait() *inventory.Wait {
 		return nil
 	}
 	var last *inventory.Wait
-	for _, w := range []*inventory.Wait{m.connectionWait(), m.canaryWait(), m.healthyWait(), m.evidenceWait()} {
+	for _, w := range []*inventory.Wait{m.healthCommandWait(), m.connectionWait(), m.canaryWait(), m.healthyWait(), m.evidenceWait()} {
 		if w != nil && (last == nil || w.Until.After(last.Until)) {
 			last = w
 		}
@@ -128,6 +127,6 @@ func (m *machine) connectionWait() *inventory.Wait {
 	if len(unconnected) == 0 {
 		return nil
 	}
-	message := prose.List(names(unconnected), listedNames) + " to connect to a server, as the old workers did"
+	message := listNames(unconnected) + " to connect to a server, as the old workers did"
 	return &inventory.Wait{Reason: inventory.WaitConnection, Message: message, Until: until}
 }

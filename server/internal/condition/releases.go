@@ -144,6 +144,9 @@ func visibleLog(st *inventory.State, found *pb.Problem, caller auth.Identity) []
 			return current.FailureLog
 		}
 	}
+	if failure := healthFailure(st, p); failure != nil && typeOf(found.GetCondition()) == inventory.EventPoolDown {
+		return failure.Log
+	}
 	if problem.Has(found, isFailedStart) || typeOf(found.GetCondition()) == inventory.EventPoolDown {
 		return BootFailure(st, p).GetLog()
 	}

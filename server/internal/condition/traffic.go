@@ -42,10 +42,8 @@ func OfTraffic(st *inventory.State, p *inventory.Pool, now time.Time) *inventory
 		}
 	case serving == 0 && (!isFailing || p.StartsOnDemand()) && isStarting(st, p, now):
 		return found(inventory.EventPoolEmpty, "no "+noun+" is serving yet", "")
-	case p.Worker && serving == unhealthy:
-		return found(inventory.EventPoolDown, "no worker is running", "see `doproxy logs --app --pool "+p.Name+"`")
-	case p.Worker && unhealthy > 0:
-		return found(inventory.EventPoolDegraded, fmt.Sprintf("%d of %d workers are not running", unhealthy, serving), "")
+	case p.Worker && (unhealthy > 0 || serving == 0):
+		return found(describeWorkers(st, p, serving, unhealthy))
 	case serving == unhealthy && isBypassed(st, p):
 		return found(inventory.EventPoolDegraded, "other pools serve all clients. No "+noun+" is healthy", inspect)
 	case serving == unhealthy && !reach.servesAllClients():
@@ -60,6 +58,31 @@ func OfTraffic(st *inventory.State, p *inventory.Pool, now time.Time) *inventory
 	case isRecoveryUnknown(st, p, rate):
 		return found(inventory.EventPoolRecoveryUnknown, "the last requests failed. There has been no traffic to show a recovery",
 			"send a request to the pool, or see `doproxy logs --pool "+p.Name+" --status 5xx`")
+	}
+	return nil
+}
+
+// describeWorkers returns the condition of a worker pool that has unhealthy droplets, or none that serves.
+func describeWorkers(st *inventory.State, p *inventory.Pool, serving, unhealthy int32) (kind inventory.EventType, message, fix string) {
+	logs := "see `doproxy logs --app --pool " + p.Name + "`"
+	failure := healthFailure(st, p)
+	switch {
+	case failure == nil && serving == unhealthy:
+		return inventory.EventPoolDown, "no worker is running", logs
+	case failure == nil:
+		return inventory.EventPoolDegraded, fmt.Sprintf("%d of %d workers are not running", unhealthy, serving), ""
+	case serving == unhealthy:
+		return inventory.EventPoolDown, "no worker is healthy: " + failure.Message, "check the queue that the workers use, and " + logs
+	}
+	return inventory.EventPoolDegraded, fmt.Sprintf("%d of %d workers are not healthy: %s", unhealthy, serving, failure.Message), logs
+}
+
+// healthFailure returns why the first of a pool's serving workers fails its health command, or nil.
+func healthFailure(st *inventory.State, p *inventory.Pool) *inventory.HealthFailure {
+	for _, d := range st.PoolDroplets(p.Name) {
+		if d.Phase == inventory.Serving && d.HealthFailure != nil {
+			return d.HealthFailure
+		}
 	}
 	return nil
 }
@@ -132,7 +155,8 @@ func isStarting(st *inventory.State, p *inventory.Pool, now time.Time) bool {
 	})
 }
 
-// CountServing counts a pool's serving droplets, and those of them that are down on most nodes or on all that report.
+// CountServing counts a pool's serving droplets, and those of them that are down on most nodes or on all that report, or fail
+// their health command.
 func CountServing(st *inventory.State, pool string) (serving, unhealthy int32) {
 	enough := max(1, min(st.Nodes.Len(), max(st.Nodes.Len(), st.Members.Len())/2+1))
 	for _, d := range st.PoolServers(pool) {
@@ -140,7 +164,7 @@ func CountServing(st *inventory.State, pool string) (serving, unhealthy int32) {
 			continue
 		}
 		serving++
-		if !d.UnhealthySince.IsZero() || st.CountDown(d) >= enough {
+		if !d.UnhealthySince.IsZero() || d.HealthFailure != nil || st.CountDown(d) >= enough {
 			unhealthy++
 		}
 	}

@@ -191,6 +191,11 @@ func (e *Editor) PlanPool(ctx context.Context, st *inventory.State, asked *PoolR
 	if err != nil {
 		return nil, err
 	}
+	if isRepeated := w.Deploy != nil && writes.Generation == nil; isRepeated && w.SkipsGuard {
+		for _, linked := range release.Linked(st, p.Name) { // they may have failed after their source had completed
+			release.RetryUnguarded(st, linked, now).AddTo(tx, e.Store.Keys)
+		}
+	}
 	e.StageBackend(tx, st, writes.Pool, w.AtOnce || p.AwaitsSpec(), now)
 	return writes.Pool, nil
 }

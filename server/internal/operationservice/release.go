@@ -113,7 +113,7 @@ func outageError(st *inventory.State, p *inventory.Pool, wasFollowed bool, now t
 		return view.WithLog(api.OperationStopped(api.PoolName(p.Name), c.Message, c.Fix), view.StartFailure(st, p).GetLog())
 	}
 	if (wasFollowed && release.EndedInOutage(r)) || release.MayBeSiteDown(st, r, now) {
-		return api.OperationStopped(api.PoolName(p.Name), release.SiteDownMessage(r), release.ReturnAdvice(st, r))
+		return api.OperationStopped(api.PoolName(p.Name), release.SiteDownMessage(st, r), release.ReturnAdvice(st, r))
 	}
 	return nil
 }

@@ -27,8 +27,10 @@ func rolloutEvidence(p *inventory.Pool, r *inventory.Rollout, updated int32) *pb
 		return GuardEvidence(p.Name, r.Guard)
 	case updated == 0:
 		return nil
+	case p.Worker && p.Template.Container != nil && len(p.Template.Container.HealthCommand) > 0:
+		return passed(inventory.BasisChecks, "the workers passed their health command")
 	case p.Worker:
-		return passed(inventory.BasisRunning, "the workers run, which does not show that they do their work")
+		return passed(inventory.BasisRunning, "the workers run, which does not show that they do their work: set template.container.health_command")
 	case p.Rollout.WithDefaults().Guard == inventory.ActionNone:
 		return passed(inventory.BasisHealthChecks, "requests were not judged, because rollout.guard is none")
 	}

@@ -1,0 +1,265 @@
+package releases_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/doproxy/doproxy/cloud/dosim"
+)
+
+const (
+	checked    = "command: [work], health_command: [check]"
+	noConsumer = "no consumer is registered"
+	exitedWith = "the health command exited with code 3"
+)
+
+var takesNoJobs = dosim.Behaviour{Container: dosim.ContainerBehaviour{HealthExitCode: 3, HealthLog: noConsumer}}
+
+// checkedWorkers returns the unlinked pool jobs with a health command. keys replace its min.
+func checkedWorkers(version, keys string) string {
+	return strings.Replace(worker(version, checked), "min: 1", keys, 1)
+}
+
+// checkedJobs returns the linked pool jobs with a health command.
+func checkedJobs(keys string) string {
+	return strings.Replace(jobs(keys), "command: [work]", checked, 1)
+}
+
+// workerNames returns the names of the workers that exist.
+func (s site) workerNames() (names []string) {
+	for _, d := range s.ExistingDroplets() {
+		if slices.Contains(d.Tags, "is-jobs") {
+			names = append(names, d.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+func (s site) scriptDroplet(name string, b dosim.Behaviour) {
+	s.t.Helper()
+	_, err := s.Cloud.SetDroplet(s.Context(), int(s.State().Droplets.Get(name).ID), dosim.DropletChange{Container: &b.Container})
+	s.check(err)
+}
+
+func (s site) status() string {
+	s.t.Helper()
+	output, _ := s.try("status")
+	return output
+}
+
+func TestWorkerThatTakesNoJobsReplacesNone(t *testing.T) {
+	run(t, checkedWorkers("v1", "min: 2"), func(s site) {
+		s.script("jobs", "v2", takesNoJobs)
+		s.expect(4, "deploy jobs shop:v2", exitedWith, noConsumer)
+		time.Sleep(3 * time.Minute)
+		s.wantList("workers", s.workerNames(), "jobs-0", "jobs-1")
+		s.wantList("running workers", s.running("jobs"), "v1", "v1")
+
+		s.script("jobs", "v3", dosim.Behaviour{Container: dosim.ContainerBehaviour{HealthyAfter: dosim.Duration(100 * time.Second)}})
+		s.expect(0, "deploy jobs shop:v3", "passed their health command")
+		s.wantList("running workers", s.running("jobs"), "v3", "v3")
+	})
+}
+
+func TestHealthCommandFailuresAreExplained(t *testing.T) {
+	const notFound = "Error: crun: executable file `check` not found in $PATH: No such file or directory: " +
+		"OCI runtime attempted to invoke a command that was not found"
+	for want, b := range map[string]dosim.ContainerBehaviour{
+		`the image lacks "check"`:                {HealthExitCode: 127, HealthLog: notFound},
+		"the image lacks a program that it runs": {HealthExitCode: 127, HealthLog: "sh: 1: curl: not found"},
+		"did not finish within 30s":              {HealthHangs: true},
+		"what the worker printed":                {HealthExitCode: 1, Log: "what the worker printed"},
+	} {
+		t.Run(want, func(t *testing.T) {
+			run(t, worker("v1", "command: [work]"), func(s site) {
+				s.script("jobs", "v1", dosim.Behaviour{Container: b})
+				s.expect(4, "apply -f "+s.file("pools:\n"+worker("v1", checked)), want)
+			})
+		})
+	}
+}
+
+func TestFirstWorkerMustPassItsHealthCommand(t *testing.T) {
+	run(t, shop("min: 1"), func(s site) {
+		s.script("jobs", "v1", takesNoJobs)
+		s.expect(4, "apply -f "+s.file("pools:\n"+checkedWorkers("v1", "min: 1")), exitedWith, noConsumer)
+	})
+}
+
+func TestWorkerThatFailsAfterItsFirstSuccessReplacesNone(t *testing.T) {
+	run(t, checkedWorkers("v1", "min: 1"), func(s site) {
+		s.expect(0, "deploy jobs shop:v2 --no-wait")
+		s.AwaitServing("jobs", 2)
+		s.script("jobs", "v2", takesNoJobs)
+		s.expect(4, "rollout status jobs --watch", exitedWith, noConsumer)
+		time.Sleep(time.Minute)
+		s.wantList("workers", s.workerNames(), "jobs-0")
+	})
+}
+
+func TestRejectedWorkerFinishesItsJob(t *testing.T) {
+	run(t, strings.Replace(checkedWorkers("v1", "min: 1"), "drain_deadline: 1m", "drain_deadline: 10m", 1), func(s site) {
+		busy := takesNoJobs
+		busy.Container.StopTime = dosim.Duration(4 * time.Minute)
+		s.script("jobs", "v2", busy)
+		s.expect(4, "deploy jobs shop:v2", exitedWith)
+		time.Sleep(2 * time.Minute)
+		s.wantList("workers during the job", s.workerNames(), "jobs-0", "jobs-1")
+		time.Sleep(3 * time.Minute)
+		s.wantList("workers", s.workerNames(), "jobs-0")
+	})
+}
+
+func TestSingleCopyWorkerMustPassItsHealthCommand(t *testing.T) {
+	run(t, checkedWorkers("v1", "min: 1, rollout: {max_surge: 0, max_unavailable: 1}"), func(s site) {
+		s.script("jobs", "v2", takesNoJobs)
+		s.expect(4, "deploy jobs shop:v2", exitedWith, "doproxy rollback jobs")
+		s.expect(0, "rollback jobs")
+		s.wantList("workers", s.running("jobs"), "v1")
+	})
+}
+
+func TestCanaryMustPassItsHealthCommand(t *testing.T) {
+	run(t, checkedWorkers("v1", withCanary), func(s site) {
+		s.script("jobs", "v2", takesNoJobs)
+		s.expect(5, "deploy jobs shop:v2", exitedWith, noConsumer)
+		time.Sleep(time.Minute)
+		s.wantList("workers", s.workerNames(), "jobs-0", "jobs-1")
+	})
+}
+
+func TestSkippedGuardRetriesAWorker(t *testing.T) {
+	for name, c := range map[string]struct {
+		pools, deploy string
+		next          dosim.Behaviour
+	}{
+		"short polls":      {worker("v1", "command: [work]"), "deploy jobs shop:v2", connectsAfter(neverConnects)},
+		"a linked pool":    {shop("min: 1") + checkedJobs("min: 1"), "deploy shop shop:v2", takesNoJobs},
+		"a health command": {checkedWorkers("v1", "min: 1"), "deploy jobs shop:v2", takesNoJobs},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, c.pools, func(s site) {
+				s.script("jobs", "v2", c.next)
+				s.expect(4, c.deploy)
+				s.wantNone(s.expect(0, c.deploy+" --skip-guard"), "passed their health command")
+				s.wantList("workers", s.running("jobs"), "v2")
+
+				if c.next.Container.HealthExitCode != 0 {
+					s.wantMatch("status", s.status(), "no worker is healthy: "+exitedWith)
+				}
+			})
+		})
+	}
+}
+
+func TestUnhealthyWorkerIsReplacedAfterItsJob(t *testing.T) {
+	run(t, strings.Replace(checkedWorkers("v1", "min: 2"), "drain_deadline: 1m", "drain_deadline: 10m", 1), func(s site) {
+		busy := takesNoJobs
+		busy.Container.StopTime = dosim.Duration(6 * time.Minute)
+		s.scriptDroplet("jobs-0", busy)
+		time.Sleep(2 * time.Minute)
+		s.wantMatch("status", s.status(), "1 of 2 workers are not healthy: "+exitedWith)
+
+		time.Sleep(5 * time.Minute)
+		s.wantList("workers during the job", s.workerNames(), "jobs-0", "jobs-1", "jobs-2")
+		time.Sleep(5 * time.Minute)
+		s.wantList("workers", s.workerNames(), "jobs-1", "jobs-2")
+	})
+}
+
+func TestQueueOutageIsOneProblemAndBuysNothing(t *testing.T) {
+	const restart = "restarting the worker"
+	for name, c := range map[string]struct {
+		keys     string
+		restarts int
+	}{
+		"by default":      {"min: 3, healing: {unhealthy_after: 10s}", 3},
+		"without healing": {"min: 3, healing: {off: true}", 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, checkedWorkers("v1", c.keys), func(s site) {
+				s.script("jobs", "v1", takesNoJobs)
+				time.Sleep(100 * time.Second)
+				restarts := 0
+				for range 8 {
+					time.Sleep(time.Minute)
+					restarts = max(restarts, strings.Count(s.Doproxy("logs", "--app", "--pool", "jobs", "--tail", "1000"), restart))
+				}
+				if restarts != c.restarts {
+					s.t.Errorf("got %d restarts, want %d", restarts, c.restarts)
+				}
+				s.wantTexts("status", s.problems("status"), []string{"no worker is healthy: " + exitedWith, noConsumer})
+
+				s.expect(0, "scale jobs 4 --no-wait")
+				time.Sleep(13 * time.Minute) // longer than its boot deadline
+				s.script("jobs", "v1", works)
+				time.Sleep(2 * time.Minute)
+				s.wantList("workers", s.workerNames(), "jobs-0", "jobs-1", "jobs-2", "jobs-3")
+				s.wantNone(s.status(), "health command")
+			})
+		})
+	}
+}
+
+func TestQueueOutageDoesNotFailAHealthCommandsRelease(t *testing.T) {
+	for name, outage := range map[string]dosim.Behaviour{
+		"the command fails": takesNoJobs,
+		"the command hangs": {Container: dosim.ContainerBehaviour{HealthHangs: true}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, checkedWorkers("v1", "min: 2"), func(s site) {
+				s.script("jobs", "v1", outage)
+				s.script("jobs", "v2", outage)
+				s.expect(0, "deploy jobs shop:v2 --no-wait")
+				time.Sleep(6 * time.Minute)
+				s.wantList("workers during the outage", s.workerNames(), "jobs-0", "jobs-1", "jobs-2", "jobs-3")
+
+				s.script("jobs", "v1", works)
+				s.script("jobs", "v2", works)
+				s.expect(0, "rollout status jobs --watch")
+				s.wantList("workers", s.running("jobs"), "v2", "v2")
+			})
+		})
+	}
+}
+
+func TestQueueOutageHoldsOnlyNewImages(t *testing.T) {
+	run(t, checkedWorkers("v1", "min: 1"), func(s site) {
+		s.expect(0, "deploy jobs shop:v2")
+		for _, version := range []string{"v1", "v2", "v3"} {
+			s.script("jobs", version, takesNoJobs)
+		}
+		time.Sleep(2 * time.Minute)
+
+		s.expect(4, "rollback jobs", exitedWith)
+		s.wantList("workers after a rollback", s.running("jobs"), "v1")
+		s.wantTexts("status", s.problems("status"), []string{"no worker is healthy"})
+
+		s.expect(0, "secret set jobs -f "+s.file("QUEUE=other\n"), "unverified", exitedWith)
+		s.expect(4, "deploy jobs shop:v3", exitedWith)
+		time.Sleep(time.Minute)
+		s.wantList("workers after a new image", s.running("jobs"), "v1")
+	})
+}
+
+func TestHealthCommandIsOnlyForItsOwnWorkerPool(t *testing.T) {
+	run(t, checkedWorkers("v1", "min: 1"), func(s site) {
+		web := strings.Replace(shop("min: 1"), "port: 8080", "port: 8080, health_command: [check]", 1)
+		s.expect(2, "apply -f "+s.file("pools:\n"+web), "health_command", "backend.health_path")
+		s.expect(2, "apply -f "+s.file("pools:\n"+checkedWorkers("v1", "backend: {health_path: /up}")), "health_command")
+
+		const mailer = "- {name: mailer, worker: true, min: 1, template: {tags: [is-mailer], container: {from: jobs, command: [mail]}}}\n"
+		s.script("mailer", "v1", takesNoJobs)
+		s.expect(0, "apply -f "+s.file("pools:\n"+mailer))
+	})
+}
+
+func TestLateCrashNamesItsExitCode(t *testing.T) {
+	run(t, worker("v1", "command: [work]"), func(s site) {
+		s.script("jobs", "v2", dosim.Behaviour{Container: dosim.ContainerBehaviour{ExitAfter: dosim.Duration(20 * time.Second), LateExitCode: 137}})
+		s.expect(4, "deploy jobs shop:v2", "exited with code 137 (killed, probably for lack of memory)")
+	})
+}
