@@ -56,8 +56,8 @@ func TestExample(t *testing.T) {
 	option := regexp.MustCompile(`(?m)^( *)#((?: *- |(?:  +)?[a-z_0-9]+:).*|  +#.*)$`)
 	text := option.ReplaceAllString(string(data), "$1$2")
 	withOtherPools := strings.ReplaceAll(text, "##", "")
-	if pools := mustParse(t, withOtherPools, docsWorld()).Pools; len(pools) != 3 {
-		t.Errorf("the example has %d pools", len(pools))
+	if pools := mustParse(t, withOtherPools, docsWorld()).Pools; len(pools) != 4 {
+		t.Errorf("the example has %d pools, want 4", len(pools))
 	}
 	// The example has an alternative to each of these, or doproxy sets them.
 	omitted := []string{"user_data_file", "user_data_source", "ca", "password", "secrets", "digest", "applied_image", "port_detected", "runtime_version",
