@@ -32,6 +32,8 @@ type decoder struct {
 	texts []namedText
 	// open are the mappings that are being decoded, the outermost first.
 	open []section
+	// isWorker means that the pool that is being decoded is a worker pool. It is known before the pool's first key is decoded.
+	isWorker bool
 	// hasPools means that the document has the key pools. hasBarePool means that a pool outside of that list was reported.
 	hasPools, hasBarePool bool
 }
@@ -169,6 +171,9 @@ func (d *decoder) mapping(path string, n *yaml.Node, v reflect.Value, depth int)
 		b.begin()
 	}
 	schema.Begin(v)
+	if _, isInPool := d.pool(); !isInPool && v.Type() == poolType { // a merged mapping is only a part of its pool
+		d.isWorker = isWorkerPool(n)
+	}
 	d.open = append(d.open, section{path, v.Type()})
 	defer func() { d.open = d.open[:len(d.open)-1] }()
 	// What is merged comes first: the mapping's own keys prevail.

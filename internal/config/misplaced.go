@@ -29,6 +29,9 @@ var poolSynonyms = map[string]string{
 	"environment": "env", "ports": "port", "healthcheck": "health_path", "health_check": "health_path",
 }
 
+// healthKeys are the keys that stand for health_command in a worker pool.
+var healthKeys = []string{"healthcheck", "health_check", "health_path"}
+
 // volumeKeys are what other tools call a container's lasting directories.
 var volumeKeys = []string{"volumes", "volume", "mounts"}
 
@@ -87,6 +90,26 @@ func (d *decoder) pool() (pool section, isInPool bool) {
 		return section{anyPool, poolType}, false
 	}
 	return d.open[i], true
+}
+
+// isWorkerPool reports whether a pool's mapping has worker: true, as its own key or in a mapping that it merges.
+func isWorkerPool(pool *yaml.Node) bool {
+	for depth := 0; pool != nil && depth < maxDepth; depth++ {
+		var worker, merged *yaml.Node
+		pairs(pool, func(k, value *yaml.Node) {
+			switch name, _ := keyOf(k); {
+			case isMerge(k):
+				merged = cmp.Or(value.Alias, value)
+			case name == "worker":
+				worker = cmp.Or(value.Alias, value)
+			}
+		})
+		if worker != nil {
+			return switches[strings.ToLower(worker.Value)]
+		}
+		pool = merged
+	}
+	return false
 }
 
 // homes returns where a key belongs that the current section lacks. The search widens from that section outwards.
@@ -157,6 +180,9 @@ func (d *decoder) locate(name string, value *yaml.Node) (meant string, homes []s
 	mayBeOfPool := isInPool || here.of == fileType
 	if mayBeOfPool && name == "image" && !isDropletImage(value.Value) {
 		return name, homesOf(name, section{join(pool.path, "template.container"), containerType})
+	}
+	if isInWorker := isInPool && d.isWorker; isInWorker && slices.Contains(healthKeys, name) {
+		return "health_command", homesOf("health_command", pool)
 	}
 	if isInPool && poolSynonyms[name] != "" {
 		return poolSynonyms[name], homesOf(poolSynonyms[name], pool)

@@ -82,6 +82,47 @@ func TestOneErrorForEachMistake(t *testing.T) {
 	}
 }
 
+func TestHealthCheckOfAWorker(t *testing.T) {
+	const (
+		template    = "template: {container: {image: a}}"
+		inContainer = "unknown key: did you mean health_command, under template.container?"
+	)
+	for text, want := range map[string][]string{
+		"{name: a, worker: true, healthcheck: a, " + template + "}":                {"1: healthcheck: " + inContainer},
+		"{name: a, health_check: a, " + template + ", worker: yes}":                {"1: health_check: " + inContainer},
+		"{name: a, health_path: /up, " + template + ", worker: true}":              {"1: health_path: " + inContainer},
+		"{name: a, backend: {healthcheck: a}, " + template + ", worker: true}":     {"1: backend.healthcheck: " + inContainer},
+		"pools: [{name: a, healthcheck: a, " + template + ", <<: {worker: true}}]": {"1: pools[0].healthcheck: " + inContainer},
+		"pools: [{name: a, <<: {healthcheck: a}, " + template + ", worker: true}]": {"1: pools[0].healthcheck: " + inContainer},
+		"{name: a, template: {container: {image: a, healthcheck: a}}, worker: true}": {
+			"1: template.container.healthcheck: unknown key: did you mean health_command?",
+		},
+		"pools:\n- &a {name: a, worker: &w true, " + template + "}\n- {<<: *a, name: b, worker: false, healthcheck: a}\n" +
+			"- {name: c, healthcheck: a, worker: *w, " + template + "}\n- {name: d, healthcheck: a, " + template + "}": {
+			"3: pools[1].healthcheck: unknown key: did you mean health_path, under backend?",
+			"4: pools[2].healthcheck: " + inContainer,
+			"5: pools[3].healthcheck: unknown key: did you mean health_path, under backend?",
+		},
+	} {
+		_, err := config.ParseDocument("web.yml", []byte(text))
+		if diff := cmp.Diff(want, errorLines(err, "web.yml")); diff != "" {
+			t.Errorf("%s\n(-want +got):\n%s", text, diff)
+		}
+	}
+}
+
+func TestHealthCommandAsAString(t *testing.T) {
+	errorOf := func(key, value string) string {
+		_, err := config.ParseDocument("web.yml", []byte("{name: a, worker: true, template: {container: {image: a, "+key+": "+value+"}}}"))
+		return strings.ReplaceAll(fmt.Sprint(err), key, "KEY")
+	}
+	for _, value := range []string{"bin/check", `"bin/check --quick"`} {
+		if got, want := errorOf("health_command", value), errorOf("command", value); got != want {
+			t.Errorf("%s: got %s, want %s", value, got, want)
+		}
+	}
+}
+
 func TestFilesOfOtherTools(t *testing.T) {
 	for text, tool := range map[string]string{
 		"name: shop\nservices:\n# web\n- name: web\n":                           "an App Platform spec",
