@@ -63,7 +63,9 @@ func (a *App) Detect(folder fs.FS) (warnings []string) {
 	if a.Domain != "" || a.Port != 0 { // the user says that it gets requests
 		a.Source.ServeRequests()
 	}
-	if !a.Source.IsWorker {
+	if a.Source.IsWorker {
+		a.Source.Notes.RewordForWorker()
+	} else {
 		a.UsesSocketIO = usesSocketIO(code)
 		a.choosePort(image)
 		a.chooseHealthPath(image)

@@ -16,6 +16,7 @@ type Pool struct {
 	Name, From, Region, StopSignal      string
 	Min                                 int
 	Entrypoint, Command, ReleaseCommand []string
+	HealthCommand                       []string
 	Jobs                                []Job
 }
 
@@ -88,19 +89,23 @@ func (a *App) noteAssumptions(image *image, release manifest.Command, workers []
 // noteCommands notes the converted commands that may not work on a droplet.
 func (a *App) noteCommands(image *image) {
 	source := &a.Source
-	note := func(what string, c manifest.Command) {
-		source.NoteHostsIn(what, image.commandLine(c))
+	noteLine := func(what string, c manifest.Command, line string) {
+		source.NoteHostsIn(what, line)
 		if c.MayNeedBash() {
 			source.Notes.Add("may need Bash, because not every sh has `wait -n` and pipefail: change sh to bash if the image has it", what)
 		}
 	}
+	note := func(what string, c manifest.Command) { noteLine(what, c, image.commandLine(c)) }
+	noteCheck := func(p manifest.Process) { noteLine(p.HealthCheckName(), p.HealthCommand, p.HealthCommand.Line()) }
 
 	note("the command of "+cmp.Or(source.Main.Name, a.Name), source.Main.Command)
+	noteCheck(source.Main)
 	if !source.Release.IsEmpty() {
 		note("the release command", source.Release)
 	}
 	for _, worker := range source.Workers {
 		note("process "+worker.Name, worker.Command)
+		noteCheck(worker)
 	}
 	for _, job := range source.Jobs {
 		note("job "+job.Name, job.Command)
@@ -132,6 +137,7 @@ func (a *App) planPool(image *image, p manifest.Process, release manifest.Comman
 	}
 
 	pool.Command = a.fitCommand(image, entrypoint, p.Command)
+	pool.HealthCommand = p.HealthCommand.Exec()
 	pool.ReleaseCommand = a.fitCommand(image, entrypoint, release)
 	taken := names{}
 	for _, job := range jobs {

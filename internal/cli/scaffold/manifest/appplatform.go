@@ -107,6 +107,7 @@ func (r *reader) addComponent(section string, component, main *node) {
 	switch kind := component.at("kind").take(); {
 	case section == "workers":
 		r.Workers = append(r.Workers, p)
+		r.rejectWorkerChecks(component)
 	case kind == "PRE_DEPLOY":
 		r.setRelease(component, p.Command)
 	case kind == "SCHEDULED":

@@ -228,6 +228,15 @@ func (r *reader) dropUnusableCommands() {
 		r.Release = Command{}
 	}
 	r.Workers = slices.DeleteFunc(r.Workers, func(p Process) bool { return noteObstacle("process "+p.Name, p.Command) })
+	dropUnusableCheck := func(p *Process) {
+		if noteObstacle(p.HealthCheckName(), p.HealthCommand) {
+			p.HealthCommand = Command{}
+		}
+	}
+	dropUnusableCheck(&r.Main)
+	for i := range r.Workers {
+		dropUnusableCheck(&r.Workers[i])
+	}
 	r.Jobs = slices.DeleteFunc(r.Jobs, func(j Job) bool { return noteObstacle("job "+j.Name, j.Command) })
 }
 

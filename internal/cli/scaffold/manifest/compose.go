@@ -118,14 +118,19 @@ func (r *reader) takeService(service *node) Process {
 	service.ignoreKeys("container_name", "depends_on", "restart")
 	r.addVolumes(service.at("volumes"))
 	service.walk(func(n *node) { r.Notes.Add(fixDefault, n.defaulted...) })
-	for _, word := range slices.Concat(service.at("entrypoint").list(), service.at("command").list()) {
-		if word.isComputed {
-			r.Notes.Add("Compose filled in its variables: set them in env or secrets_file", word.path)
-		}
-	}
+	r.noteFilledIn(slices.Concat(service.at("entrypoint").list(), service.at("command").list()))
 	return Process{
 		Name: service.key, Command: takeWithEntrypoint(service.at("entrypoint"), service.at("command")),
 		Count: replicasOf(service).takeCount(), StopSignal: service.at("stop_signal").takeValid("signal"),
+	}
+}
+
+// noteFilledIn notes the words of a command that have a reference without a default.
+func (r *reader) noteFilledIn(words []*node) {
+	for _, word := range words {
+		if word.isComputed {
+			r.Notes.Add("Compose filled in its variables: set them in env or secrets_file", word.path)
+		}
 	}
 }
 
@@ -164,7 +169,9 @@ func (r *reader) addService(service, main *node) {
 	case !isRestarted && !seemsWorker(process):
 		r.reject(service, fixDoubtful)
 	default:
-		r.Workers = append(r.Workers, r.takeService(service))
+		worker := r.takeService(service)
+		worker.HealthCommand = r.takeComposeCheck(service, main)
+		r.Workers = append(r.Workers, worker)
 		r.noteOwnVariables(service.key, own)
 	}
 }

@@ -35,6 +35,7 @@ func (r *reader) readFly(text string) error {
 	} else {
 		r.readFlyService(root, web)
 		r.readFlyListeners(web)
+		r.rejectFlyWorkerChecks(root)
 	}
 	if hasWorker := r.IsWorker || len(r.Workers) > 0; hasWorker && root.at("kill_signal") == nil {
 		r.Notes.Add("Fly.io's default is SIGINT, and doproxy's is usually SIGTERM: set stop_signal if a worker handles only SIGINT",
@@ -118,6 +119,15 @@ func (r *reader) readFlyService(root, web *node) {
 		if r.Health.Path != "" {
 			check.ignoreKeys("type", "port", "processes")
 			return
+		}
+	}
+}
+
+// rejectFlyWorkerChecks notes the checks that name processes, but not the main one.
+func (r *reader) rejectFlyWorkerChecks(root *node) {
+	for _, check := range root.at("checks").members() {
+		if processes := check.at("processes"); !processes.isEmpty() && !processes.contains(r.Main.Name) {
+			r.reject(check, fixWorkerHealth)
 		}
 	}
 }

@@ -87,7 +87,6 @@ func (r *reader) readKamal(text string) error {
 	r.addVolumes(root.at("volumes"))
 
 	primary := r.readKamalRoles(root)
-	r.IsWorker = primary.at("proxy").take() == "false"
 	if !r.IsWorker {
 		r.readKamalProxy(root, primary)
 		r.keepKamalProxyProtected(root)
@@ -120,13 +119,23 @@ func (r *reader) readKamalRoles(root *node) *node {
 	r.Main = r.takeKamalRole(name, primary)
 	maps.Copy(r.variables, r.takeKamalEnv(primary.at("env")))
 
+	var webChecks []*node
+	r.IsWorker = primary.at("proxy").take() == "false"
+	if r.IsWorker {
+		r.Main.HealthCommand = r.takeKamalCheck(primary)
+	} else {
+		webChecks = []*node{kamalCheck(primary), root.at("healthcheck", "cmd")}
+	}
+
 	for _, role := range servers.children {
 		switch proxy := role.at("proxy"); {
 		case role == primary:
 		case proxy != nil && proxy.take() != "false":
 			r.reject(role, fixWeb)
 		default:
-			r.Workers = append(r.Workers, r.takeKamalRole(role.key, role))
+			worker := r.takeKamalRole(role.key, role)
+			worker.HealthCommand = r.takeKamalCheck(role, webChecks...)
+			r.Workers = append(r.Workers, worker)
 			r.noteOwnVariables(role.key, r.takeKamalEnv(role.at("env")))
 		}
 	}

@@ -64,6 +64,8 @@ type Process struct {
 	Command    Command
 	Count      int // zero if the file does not say
 	StopSignal string
+	// HealthCommand is a worker's own check. It is never passed to an entrypoint.
+	HealthCommand Command
 }
 
 // Job is a command with a schedule.
@@ -211,4 +213,5 @@ func (m *Manifest) ServeRequests() {
 		m.Main = Process{}
 	}
 	m.IsWorker = false
+	m.dropWebCheck()
 }
