@@ -24,7 +24,7 @@ func (pl *planner) explainFile(p *plan) {
 		pl.console.Noticef("the cluster keeps its settings, such as limits and ingress: to change them, run `%s`", pl.applyCommand())
 	}
 	if len(c.requests) > 0 && len(c.changes) == 0 && !c.retries {
-		pl.console.Noticef("%s changes no pool, so an earlier failure may be shown again", pl.file)
+		pl.console.Noticef("this run applies no change from %s, so an earlier failure may be shown again", pl.file)
 	}
 	for _, message := range c.skipped {
 		pl.console.Warnf("%s", message)

@@ -4,17 +4,19 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
 	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/container/registry/registrysim"
 	"github.com/doproxy/doproxy/internal/testutil/terminaltest"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// Apply reports a change of each pool, which then serves. correction_cluster_test.go has the tests with a real agent.
+// Apply reports a change of each web pool, which then serves. correction_cluster_test.go has the tests with a real agent.
 func (f *fakeCluster) Apply(stream pb.ClusterService_ApplyServer) error {
 	for {
 		request, err := stream.Recv()
@@ -30,6 +32,9 @@ func (f *fakeCluster) Apply(stream pb.ClusterService_ApplyServer) error {
 			f.s.edit(func() { f.s.pools = []*pb.Pool{p} })
 		}
 		result := &pb.PoolChange{Pool: p, Changes: []*pb.FieldChange{{Field: "min", Before: "1", After: "4"}}}
+		if p.GetWorker() {
+			result.Changes = nil
+		}
 		if err := stream.Send(&pb.ApplyResponse{Object: &pb.ApplyResponse_Pool{Pool: result}}); err != nil {
 			return err
 		}
@@ -98,6 +103,27 @@ func TestRerunNamesADeletedPool(t *testing.T) {
 	w := failedLaunch(t)
 	w.shell.edit(func() { w.shell.pools = nil })
 	checkCount(t, w.inTerminal(0), "pool web is skipped, because another command has deleted it", 1)
+}
+
+func TestRerunDoesNotCallASkippedPoolUnchanged(t *testing.T) {
+	w := newWorld(t, dosim.Options{})
+	server := httptest.NewServer(registrysim.New(8080))
+	defer server.Close()
+	w.registry = server.Listener.Addr().String()
+	file := strings.Replace(shopFile, "shop:v1", w.registry+"/shop:v1", 1) + linkedWorker
+
+	worker := crashedPool()
+	worker.Name = "pools/jobs"
+	w.shell.pools = []*pb.Pool{{Name: "pools/shop", Desired: new(int32(2)), Serving: 2}, worker}
+	t.Chdir(w.home)
+	w.writeDefaultFile(file)
+	w.inTerminal(cli.ExitRefused)
+
+	w.writeDefaultFile(strings.Replace(file, "wrong", "right", 1))
+	screen := w.inTerminal(cli.ExitRefused)
+	checkCount(t, screen, "pool shop is skipped", 1)
+	checkCount(t, screen, "changes no pool", 0)
+	checkCount(t, screen, "this run applies no change from pools.yml", 1)
 }
 
 func TestRecoveryCorrectsNothing(t *testing.T) {
