@@ -61,12 +61,37 @@ func (w *waiter) showFailingCheck(ctx context.Context, p *pb.Pool, conditions []
 
 // correctionFix says how a corrected file reaches a pool.
 func (w *waiter) correctionFix(ctx context.Context, p *pb.Pool) string {
-	if first := w.folder.read().Unfinished; first != nil && w.file != "" {
-		if why, _ := first.whyKept(ctx, w.member, poolID(p), p); why == "" { // after an error, the next run decides
-			return "correct " + w.file + " or the files that it names, and run the same command again"
-		}
+	if w.canRerunCorrect(ctx, p) {
+		return "correct " + w.file + " or the files that it names, and run the same command again"
 	}
 	return "correct the pool's file, and run `" + w.applyCommand() + "`"
+}
+
+// canRerunCorrect reports whether the next run will apply the file to a pool, and to the source of its image and secrets if it is linked.
+func (w *waiter) canRerunCorrect(ctx context.Context, p *pb.Pool) bool {
+	first := w.folder.read().Unfinished
+	if first == nil || w.file == "" {
+		return false
+	}
+	mayChange := func(p *pb.Pool) bool {
+		why, _ := first.whyKept(ctx, w.member, poolID(p), p) // after an error, the next run decides
+		return why == ""
+	}
+	if !mayChange(p) {
+		return false
+	}
+
+	from := p.GetTemplate().GetContainer().GetFrom()
+	if from == "" {
+		return true
+	}
+	pools := statusOf(ctx, w.member).GetPools()
+	i := slices.IndexFunc(pools, func(source *pb.Pool) bool { return poolID(source) == from })
+	if i < 0 {
+		return false
+	}
+	// A source that has not failed may serve by the next run, which then skips it.
+	return pools[i].GetStartFailure() != nil && mayChange(pools[i])
 }
 
 // startError is the failure of a pool's application. Repeating the command unchanged does not end it.

@@ -161,6 +161,30 @@ func TestMistakesAreCorrectedInTurn(t *testing.T) {
 	})
 }
 
+//test:schedule background
+func TestLinkedWorkerIsCorrectedWithApply(t *testing.T) {
+	const applyFix = "fix: correct the pool's file, and run `doproxy --context doproxy apply -f"
+	worker := strings.Replace(linkedWorker, "template: {", "template: {tags: [jobs], ", 1)
+	for name, source := range map[string]dosim.Behaviour{"source serves": {}, "source still starts": {NoApp: true}} {
+		t.Run(name, func(t *testing.T) {
+			runFirstLaunch(t, shopFile+worker, source, func(l *firstLaunch) {
+				l.check(l.Cloud.SetBehaviour(l.Context(), dosim.Selector{Tag: "jobs"}, crashing("wrong password")))
+				l.rerun("pool jobs: ", "wrong password", applyFix)
+				if source.NoApp {
+					return
+				}
+
+				l.edit("wrong", "right")
+				l.rerun("pool shop is skipped, because it has already served", applyFix)
+
+				l.check(l.Cloud.SetBehaviour(l.Context(), dosim.Selector{Tag: "jobs"}, dosim.Behaviour{}))
+				l.Doproxy("apply", "-f", l.in.file)
+				l.rerun("finished")
+			})
+		})
+	}
+}
+
 //test:tier full
 //test:schedule background
 func TestCorrectionIgnoresTheOldFailure(t *testing.T) {
