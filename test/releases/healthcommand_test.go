@@ -89,6 +89,25 @@ func TestFirstWorkerMustPassItsHealthCommand(t *testing.T) {
 	})
 }
 
+func TestBootDeadlineAllowsASlowWorker(t *testing.T) {
+	run(t, checkedWorkers("v1", "min: 1"), func(s site) {
+		s.script("jobs", "v2", dosim.Behaviour{Container: dosim.ContainerBehaviour{HealthyAfter: dosim.Duration(4 * time.Minute)}})
+		s.expect(4, "deploy jobs shop:v2", "policy.boot_deadline")
+
+		patient := strings.Replace(checkedWorkers("v2", "min: 1"), "drain_deadline", "boot_deadline: 8m, drain_deadline", 1)
+		s.expect(0, "apply --no-wait -f "+s.file("pools:\n"+patient))
+		s.expect(0, "rollout resume jobs", "passed their health command")
+	})
+}
+
+func TestUnguardedWorkerIsOnlyReported(t *testing.T) {
+	run(t, shop("min: 1"), func(s site) {
+		s.script("jobs", "v1", takesNoJobs)
+		s.wantNone(s.expect(0, "apply -f "+s.file("pools:\n"+checkedWorkers("v1", "min: 1, rollout: {guard: none}"))), "Verified")
+		s.wantMatch("status", s.status(), "no worker is healthy: "+exitedWith)
+	})
+}
+
 func TestWorkerThatFailsAfterItsFirstSuccessReplacesNone(t *testing.T) {
 	run(t, checkedWorkers("v1", "min: 1"), func(s site) {
 		s.expect(0, "deploy jobs shop:v2 --no-wait")

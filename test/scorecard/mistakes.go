@@ -27,10 +27,11 @@ func (r Run) Mistakes(result Result) (all []Mistake) {
 	}
 
 	isWell := !r.IsBad && result.Overall.Failed*100 <= result.Overall.Requests
-	if isWell && result.Pages > 0 {
+	if isWell && !r.HasQueueOutage && result.Pages > 0 {
 		all = append(all, FalsePage)
 	}
-	if result.IsFailing && result.Pages == 0 {
+	needsPage := result.IsFailing || r.HasQueueOutage
+	if needsPage && result.Pages == 0 {
 		all = append(all, MissedPage)
 	}
 	return all

@@ -133,7 +133,7 @@ func checkedWorkers() []*Situation {
 	all := []*Situation{
 		{Name: "worker passes its health command"},
 		{Name: "worker passes its health command after 90 s", New: healthyAfter(90 * time.Second)},
-		{Name: "queue is down for 5 minutes of a deploy", script: deployDuringQueueOutage},
+		{Name: "queue is down for 5 minutes of a deploy", HasQueueOutage: true, script: deployDuringQueueOutage},
 		{Name: "worker takes no jobs", IsBad: true, New: healthyAfter(forever)},
 		{Name: "worker's health command hangs", IsBad: true, New: container(dosim.ContainerBehaviour{HealthHangs: true})},
 		{Name: "worker's image lacks its health command", IsBad: true, New: container(dosim.ContainerBehaviour{HealthExitCode: 127})},

@@ -59,7 +59,9 @@ type Situation struct {
 	Name string
 	// IsBad means that the change must be stopped. With NoChange, it means that the site has an outage.
 	IsBad bool
-	Kinds []Kind
+	// HasQueueOutage means that the workers cannot work for minutes, which must page although no request fails.
+	HasQueueOutage bool
+	Kinds          []Kind
 	// Rates replaces the usual rates of visitors.
 	Rates []float64
 

@@ -142,6 +142,8 @@ func (in input) checkedBoot(d *inventory.Droplet, o observation) *inventory.Boot
 	}
 	if release.IsBootFatal(in.state, in.pool, d, in.reports, in.now) {
 		boot.State = inventory.BootFailed
+		boot.Message += "; it has not passed within " + inventory.Duration(release.HealthCommandPatience).String() +
+			", and policy.boot_deadline can allow longer"
 	}
 	return boot
 }

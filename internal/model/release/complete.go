@@ -23,7 +23,7 @@ func (m *machine) completeIfDone(decision Decision) {
 }
 
 func (m *machine) complete(decision Decision) {
-	measured := cmp.Or(decision.Guard, m.healthCommandResult())
+	measured := cmp.Or(decision.Guard, m.waivedCommandResult())
 	r := m.editRollout()
 	r.Phase = inventory.RolloutComplete
 	r.Since = m.Now

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/lists"
+	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -97,18 +99,13 @@ func AwaitsPeers(st *inventory.State, d *inventory.Droplet) bool {
 
 // isHealthFailureShared reports whether most of the serving workers among some droplets fail their health command.
 func isHealthFailureShared(droplets []*inventory.Droplet) bool {
-	serving := 0
-	failing := 0
-	for _, d := range droplets {
-		if !isServingWorker(d) {
-			continue
-		}
-		serving++
-		if d.HealthFailure != nil {
-			failing++
-		}
-	}
-	return 2*failing > serving
+	serving := slices.DeleteFunc(slices.Clone(droplets), func(d *inventory.Droplet) bool { return !isServingWorker(d) })
+	return 2*len(failingWorkers(serving)) > len(serving)
+}
+
+// failingWorkers returns the serving workers among some droplets that fail their health command.
+func failingWorkers(droplets []*inventory.Droplet) []*inventory.Droplet {
+	return slices.DeleteFunc(slices.Clone(droplets), func(d *inventory.Droplet) bool { return !isServingWorker(d) || d.HealthFailure == nil })
 }
 
 func isWorkerPool(st *inventory.State, pool string) bool {
@@ -155,20 +152,36 @@ func (m *machine) healthCommandWait() *inventory.Wait {
 	return nil
 }
 
-// healthCommandResult returns what a rollout that completes records about workers whose command it has waived, or nil if all have passed.
-// The operator has not accepted the failures of a rollback.
-func (m *machine) healthCommandResult() *inventory.GuardResult {
-	workers := slices.DeleteFunc(m.staying(), func(d Droplet) bool { return !m.isNew(d) || !d.isServing() })
-	failing := slices.DeleteFunc(slices.Clone(workers), func(d Droplet) bool { return d.HealthFailure == nil })
+// HealthCommandResult returns what the health commands of the serving workers among some droplets show.
+func HealthCommandResult(droplets []*inventory.Droplet) *inventory.GuardResult {
+	result := &inventory.GuardResult{Verdict: inventory.VerdictPassed, Basis: inventory.BasisChecks}
+	failing := failingWorkers(droplets)
 	if len(failing) == 0 {
+		result.Message = "the workers passed their health command"
+		return result
+	}
+
+	names := lists.Map(failing, func(d *inventory.Droplet) string { return d.Name })
+	result.Verdict = inventory.VerdictInconclusive
+	result.Message = "on " + prose.List(names, listedNames) + ", " + failing[0].HealthFailure.Message
+	return result
+}
+
+// waivedCommandResult returns what a rollout that completes records about workers whose command it has waived, or nil if all have passed.
+// The operator has not accepted the failures of a rollback.
+func (m *machine) waivedCommandResult() *inventory.GuardResult {
+	var workers []*inventory.Droplet
+	for _, d := range m.staying() {
+		if m.isNew(d) {
+			workers = append(workers, d.Droplet)
+		}
+	}
+	if len(failingWorkers(workers)) == 0 {
 		return nil
 	}
 
-	why := failing[0].HealthFailure.Message
-	result := &inventory.GuardResult{
-		Verdict: inventory.VerdictInconclusive, Basis: inventory.BasisChecks, Message: "on " + listNames(failing) + ", " + why,
-	}
-	if m.isRollingBack() && 2*len(failing) > len(workers) {
+	result := HealthCommandResult(workers)
+	if m.isRollingBack() && isHealthFailureShared(workers) {
 		result.Verdict = inventory.VerdictFailed
 		result.IsOutage = true
 	}

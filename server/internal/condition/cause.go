@@ -194,6 +194,9 @@ func explainMissingDroplets(st *inventory.State, p *inventory.Pool, c *inventory
 func describeFailedCheck(st *inventory.State, p *inventory.Pool) (sentence, result string) {
 	nodes := st.SortedNodes()
 	for _, d := range st.PoolServers(p.Name) {
+		if d.HealthFailure != nil { // describeWorkers says more
+			continue
+		}
 		for _, n := range nodes {
 			s := n.Health(d)
 			if why := healthcheck.Describe(s.Check, 0); why != "" && s.Health == inventory.Down && d.Phase == inventory.Serving {

@@ -16,7 +16,7 @@ func GuardEvidence(pool string, g *inventory.GuardResult) *pb.Evidence {
 }
 
 // rolloutEvidence returns what the result of a rollout rests on, or nil if it has none. updated is how many of its droplets serve.
-func rolloutEvidence(p *inventory.Pool, r *inventory.Rollout, updated int32) *pb.Evidence {
+func rolloutEvidence(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, updated int32) *pb.Evidence {
 	passed := func(basis inventory.Basis, message string) *pb.Evidence {
 		return &pb.Evidence{Pool: p.Name, Verdict: string(inventory.VerdictPassed), Basis: string(basis), Message: message}
 	}
@@ -28,7 +28,7 @@ func rolloutEvidence(p *inventory.Pool, r *inventory.Rollout, updated int32) *pb
 	case updated == 0:
 		return nil
 	case p.Worker && p.Template.Container != nil && len(p.Template.Container.HealthCommand) > 0:
-		return passed(inventory.BasisChecks, "the workers passed their health command")
+		return GuardEvidence(p.Name, release.HealthCommandResult(st.PoolDroplets(p.Name)))
 	case p.Worker:
 		return passed(inventory.BasisRunning, "the workers run, which does not show that they do their work: set template.container.health_command")
 	case p.Rollout.WithDefaults().Guard == inventory.ActionNone:

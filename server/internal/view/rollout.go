@@ -85,7 +85,7 @@ func (b *Builder) Rollout(st *inventory.State, p *inventory.Pool, r *inventory.R
 		m.NextGeneration = fleet.NextGeneration(now, st, p)
 		m.Wait = rolloutWait(st, r)
 	}
-	m.Evidence = rolloutEvidence(p, r, m.Updated)
+	m.Evidence = rolloutEvidence(st, p, r, m.Updated)
 	if at := b.StallTime(st, p, r); !at.IsZero() && !now.Before(at) {
 		m.StallTime = api.Timestamp(at)
 	}
