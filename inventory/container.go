@@ -187,7 +187,8 @@ func (all *violations) checkContainer(s *PoolSpec) {
 	t := &s.Template
 	all.check(t.UserDataSize() == 0, "template.user_data", "", fix)
 	all.check(!slices.ContainsFunc(t.Resolve(), func(v Variant) bool { return v.UserDataSource != "" }), "template.user_data_source", "", fix)
-	all.check(s.Worker || len(t.Container.HealthCommand) == 0, "template.container.health_command", strings.Join(t.Container.HealthCommand, " "),
+	healthCommand := t.Container.HealthCommand
+	all.check(s.Worker || len(healthCommand) == 0, "template.container.health_command", strings.Join(healthCommand, " "),
 		"applies only to a worker pool: remove it, and set backend.health_path to check a pool that takes requests")
 	all.check(t.Container.Port == 0 || s.Backend.Port == 0 || t.Container.Port == s.Backend.Port, "backend.port", s.Backend.Port,
 		fmt.Sprintf("differs from template.container.port, which is %d: remove one of them", t.Container.Port))

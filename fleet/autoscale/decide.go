@@ -37,6 +37,8 @@ type Input struct {
 	// Most is the largest size that the operator's limits allow, and MostBy the limit; empty is no limit.
 	Most   int
 	MostBy string
+	// AreWorkersFailing means that most workers fail their health command, so that more of them would not lower the load.
+	AreWorkersFailing bool
 }
 
 // The reasons of a ScalingDecision: what its Wanted follows from.
@@ -67,6 +69,7 @@ const (
 
 // The values of ScalingDecision.LimitedBy. Those of the operator's limits are in Input.MostBy.
 const (
+	LimitHealthCommand   = "health_command"
 	LimitOverride        = "override"
 	LimitSchedule        = "schedule"
 	LimitScaleInPercent  = "scale_in_percent"
@@ -135,6 +138,9 @@ func (h *History) bound(p inventory.Autoscaling, in Input, d *inventory.ScalingD
 		if n := max(min(d.Desired, most), least); n != d.Desired {
 			d.Desired, d.LimitedBy = n, by
 		}
+	}
+	if in.AreWorkersFailing {
+		limit(0, d.Size, LimitHealthCommand)
 	}
 	least, most := scheduleBounds(p.Schedules, in.Now, d)
 	limit(least, most, LimitSchedule)

@@ -96,6 +96,7 @@ func (p *pool) decide(v control.View, record *inventory.Pool, isHeld bool) bool 
 		Now: p.measured, Led: v.Began, Pool: record, Composition: composition, Loads: p.measurement.loads(record.Autoscaling),
 		ResponseTime: p.measurement.responseTime, Boot: p.boots.expected(), Blocked: p.blocked(v, record, isHeld),
 		HasRequests: p.measurement.hasRequests() || staysAwake, Unmeasured: p.measurement.unmeasured,
+		AreWorkersFailing: release.IsHealthFailureShared(droplets),
 	}
 	if p.measurement.hung > 0 && record.Autoscaling.Concurrency > 0 { // they may be real load after all
 		in.Unmeasured = record.Desired

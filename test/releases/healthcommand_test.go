@@ -1,8 +1,12 @@
 package releases_test
 
 import (
+	"fmt"
+	"net/http"
+	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -280,5 +284,43 @@ func TestLateCrashNamesItsExitCode(t *testing.T) {
 	run(t, worker("v1", "command: [work]"), func(s site) {
 		s.script("jobs", "v2", dosim.Behaviour{Container: dosim.ContainerBehaviour{ExitAfter: dosim.Duration(20 * time.Second), LateExitCode: 137}})
 		s.expect(4, "deploy jobs shop:v2", "exited with code 137 (killed, probably for lack of memory)")
+	})
+}
+
+func TestBacklogOfFailingWorkersBuysNothing(t *testing.T) {
+	const prometheus = "127.0.0.9:9090" // on the cluster's network in memory
+	keys := "min: 2, max: 5, autoscaling: {mode: on, " +
+		"metrics: [{type: prometheus, url: 'http://" + prometheus + "', query: depth, target: 100}]}"
+	run(t, checkedWorkers("v1", keys), func(s site) {
+		var depth atomic.Int64
+		s.Serve(prometheus, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintf(w, `{"status": "success", "data": {"resultType": "scalar", "result": [1, "%d"]}}`, depth.Load())
+		}))
+		s.script("jobs", "v1", takesNoJobs)
+		time.Sleep(2 * time.Minute)
+		depth.Store(1000)
+		time.Sleep(5 * time.Minute)
+		s.wantList("workers during the outage", s.workerNames(), "jobs-0", "jobs-1")
+		s.wantTexts("status", s.problems("status"), []string{"no worker is healthy"})
+
+		s.script("jobs", "v1", works)
+		s.AwaitServing("jobs", 5)
+	})
+}
+
+func TestHealthCommandOfACITokenSurvivesARestore(t *testing.T) {
+	var backup string
+	run(t, worker("v1", "command: [work]"), func(s site) {
+		token := filepath.Join(s.t.TempDir(), "ci.token")
+		s.expect(0, "token create --name ci --role operator --pool jobs --allow-apply --output-file "+token)
+		apply := "apply --token-file " + token + " -f " + s.file("pools:\n"+worker("v1", checked))
+		s.expect(0, apply, "passed their health command")
+		s.expect(0, apply, "unchanged")
+		backup = s.Doproxy("backup", "--secrets")
+	})
+	runEmpty(t, 1, works, func(s site) {
+		s.expect(0, "restore --yes --copy -f "+s.file(backup))
+		s.script("jobs", "v2", takesNoJobs)
+		s.expect(4, "deploy jobs shop:v2", exitedWith)
 	})
 }

@@ -22,12 +22,20 @@ func (pr *poolReconciler) advanceContainer(m *draft.Droplet) bool {
 	case m.Boot.State == inventory.BootAbandoned:
 		pr.removeBooting(m, inventory.ReasonOutdated, m.Boot.Message)
 	case m.Boot.State == inventory.BootFailed && !m.Adopted:
-		pr.removeBooting(m, inventory.ReasonUnhealthy, "unable to start: "+m.Boot.Message)
+		pr.removeBooting(m, inventory.ReasonUnhealthy, describeFailedBoot(m.Boot))
 		pr.addFailure(m.Name+" was "+m.Reason, condition.PoolUnhealthy, m.Droplet)
 	default:
 		return false
 	}
 	return true
+}
+
+// describeFailedBoot continues "the droplet was".
+func describeFailedBoot(boot *inventory.Boot) string {
+	if boot.FailsHealthCommand { // it has started
+		return "not healthy: " + boot.Message
+	}
+	return "unable to start: " + boot.Message
 }
 
 // containerDeadline bounds the wait for package worker, whose own timeouts are shorter, to restart a container.

@@ -29,6 +29,9 @@ func TestShellSyntaxInEveryCommand(t *testing.T) {
 		if got := findIn(inventory.Container{Command: command, ReleaseCommand: command, Jobs: []inventory.Job{{Command: command}}}); len(got) != 3 {
 			t.Errorf("%q: got %v, want 3 conflicts", command, got)
 		}
+		if got := findIn(inventory.Container{HealthCommand: command}); len(got) != 1 {
+			t.Errorf("health command %q: got %v, want 1 conflict", command, got)
+		}
 		if got := findIn(inventory.Container{Entrypoint: command}); len(got) != 1 {
 			t.Errorf("entrypoint %q: got %v, want 1 conflict", command, got)
 		}

@@ -52,7 +52,8 @@ func RetryUnguarded(st *inventory.State, p *inventory.Pool, now time.Time) Write
 	w := Writes{Pool: new(*p), Rollout: Resume(st, p, now)}
 	w.Pool.ClearFailures()
 	w.Rollout.SkipsGuard = true
-	w.addEvent(condition.RolloutResumed, p.Name, fmt.Sprintf("generation %d is retried without its guard, by request", w.Rollout.Generation), "")
+	message := fmt.Sprintf("generation %d is retried without its guard, by request", w.Rollout.Generation)
+	w.addEvent(condition.RolloutResumed, p.Name, message, "")
 	return w
 }
 

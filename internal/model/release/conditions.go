@@ -82,7 +82,7 @@ func MayBeSiteDown(st *inventory.State, r *inventory.Rollout, now time.Time) boo
 		return false
 	}
 	if isWorkerPool(st, r.Pool) {
-		return isHealthFailureShared(st.PoolDroplets(r.Pool))
+		return IsHealthFailureShared(st.PoolDroplets(r.Pool))
 	}
 	report := verdict.ReportOf(st, r.Pool)
 	if r.Guard.IsRegression && report.Ratio() >= verdict.Health.Ratio {

@@ -94,11 +94,11 @@ func AwaitsPeers(st *inventory.State, d *inventory.Droplet) bool {
 		return false
 	}
 	hasOtherTemplate := func(other *inventory.Droplet) bool { return other.TemplateHash != d.TemplateHash }
-	return isHealthFailureShared(slices.DeleteFunc(slices.Clone(st.PoolDroplets(d.Pool)), hasOtherTemplate))
+	return IsHealthFailureShared(slices.DeleteFunc(slices.Clone(st.PoolDroplets(d.Pool)), hasOtherTemplate))
 }
 
-// isHealthFailureShared reports whether most of the serving workers among some droplets fail their health command.
-func isHealthFailureShared(droplets []*inventory.Droplet) bool {
+// IsHealthFailureShared reports whether most of the serving workers among some droplets fail their health command.
+func IsHealthFailureShared(droplets []*inventory.Droplet) bool {
 	serving := slices.DeleteFunc(slices.Clone(droplets), func(d *inventory.Droplet) bool { return !isServingWorker(d) })
 	return 2*len(failingWorkers(serving)) > len(serving)
 }
@@ -181,7 +181,7 @@ func (m *machine) waivedCommandResult() *inventory.GuardResult {
 	}
 
 	result := HealthCommandResult(workers)
-	if m.isRollingBack() && isHealthFailureShared(workers) {
+	if m.isRollingBack() && IsHealthFailureShared(workers) {
 		result.Verdict = inventory.VerdictFailed
 		result.IsOutage = true
 	}

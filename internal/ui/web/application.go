@@ -34,6 +34,7 @@ func (v poolView) BeginsWithLogs() bool {
 type container struct {
 	Source                              string // the pool that this one is linked to
 	Entrypoint, Command, ReleaseCommand string
+	HealthCommand                       string
 	Variables                           []string // as NAME=value
 	SecretNames                         []string
 }
@@ -47,7 +48,7 @@ func (v poolView) Container() *container {
 	c := &container{
 		Source: given.GetFrom(), SecretNames: slices.Sorted(maps.Keys(given.GetSecrets())),
 		Entrypoint: commandLine(given.GetEntrypoint()), Command: commandLine(given.GetCommand()),
-		ReleaseCommand: commandLine(given.GetReleaseCommand()),
+		ReleaseCommand: commandLine(given.GetReleaseCommand()), HealthCommand: commandLine(given.GetHealthCommand()),
 	}
 	for name, value := range lists.ByKey(given.GetEnv()) {
 		if _, isOverridden := given.GetSecrets()[name]; !isOverridden {

@@ -30,7 +30,8 @@ func rolloutEvidence(st *inventory.State, p *inventory.Pool, r *inventory.Rollou
 	case p.Worker && p.Template.Container != nil && len(p.Template.Container.HealthCommand) > 0:
 		return GuardEvidence(p.Name, release.HealthCommandResult(st.PoolDroplets(p.Name)))
 	case p.Worker:
-		return passed(inventory.BasisRunning, "the workers run, which does not show that they do their work: set template.container.health_command")
+		const message = "the workers run, which does not show that they do their work: set template.container.health_command"
+		return passed(inventory.BasisRunning, message)
 	case p.Rollout.WithDefaults().Guard == inventory.ActionNone:
 		return passed(inventory.BasisHealthChecks, "requests were not judged, because rollout.guard is none")
 	}
