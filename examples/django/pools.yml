@@ -18,4 +18,7 @@ pools:
     worker: true
     min: 1
     template:
-      container: {from: web, command: [python3, manage.py, work]}
+      container:
+        from: web
+        command: [python3, manage.py, work]
+        health_command: [python3, manage.py, check_worker]

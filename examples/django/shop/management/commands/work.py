@@ -8,4 +8,5 @@ class Command(BaseCommand):
     help = "Ships queued orders. After SIGTERM, it finishes the current one and exits."
 
     def handle(self, *args: str, **options: object) -> None:
-        Worker([queue], connection=queue.connection).work()
+        # With this TTL, an idle worker sends a heartbeat every 30 seconds, as a busy one does.
+        Worker([queue], connection=queue.connection, worker_ttl=45).work()
