@@ -2,7 +2,7 @@
 
 # The "Release tests" workflow runs these on GitHub.
 HOSTED_PARTS := macos matrices old-releases regressions seeds sites certificates option-pairs uploads scorecard race experimental-haproxy
-MACHINE_PARTS := faults machines etcd upgrades runbooks year live-rehearsal examples
+MACHINE_PARTS := faults machines etcd upgrades runbooks year live-rehearsal workers examples
 ALL_PARTS := $(HOSTED_PARTS) $(MACHINE_PARTS)
 PARTS = $(ALL_PARTS)
 
@@ -18,6 +18,7 @@ $(DECLARED_PARTS:%=release-%): release-%:
 
 $(MACHINE_PARTS:%=release-%): can-boot-machines test-programs
 release-examples: examples
+release-workers: bin/examples/servers/bin/gitea
 release-old-releases: test-core-programs released bin/doproxy-later
 release-machines: bin/keepalived-debs
 release-upgrades: released
@@ -87,5 +88,5 @@ bin/examples/%/manifest.json: tools/examples/build.sh $(shell git ls-files examp
 	tools/examples/build.sh $* bin/examples
 
 bin/examples/servers/bin/gitea:
-	@command -v micromamba >/dev/null || { echo "The examples need micromamba for their databases. Install it first." >&2; exit 1; }
+	@command -v micromamba >/dev/null || { echo "These tests need micromamba for their databases. Install it first." >&2; exit 1; }
 	micromamba create -y -p $(CURDIR)/bin/examples/servers -c conda-forge gitea postgresql redis-server

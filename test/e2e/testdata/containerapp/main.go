@@ -1,5 +1,6 @@
 // Command containerapp is the application in the images of TestContainers. Its argument is serve, migrate, work, idle, console, dial,
-// detach, api, shop, consume or sleep. It needs an init process, stops on SIGQUIT, and listens on its host name, as Next.js does.
+// detach, api, shop, consume, dequeue, check, daemonize or sleep. It needs an init process, stops on SIGQUIT, and listens on its host name,
+// as Next.js does.
 package main
 
 import (
@@ -43,6 +44,14 @@ func main() {
 		}
 		return
 	}
+	if role == "check" {
+		checkHeartbeat()
+		return
+	}
+	if role == "daemonize" {
+		startInNewSession("sleep", os.Args[2])
+		return
+	}
 	if role == "sleep" {
 		time.Sleep(time.Hour)
 	}
@@ -60,6 +69,9 @@ func main() {
 		return
 	case "consume":
 		consume(stop)
+		return
+	case "dequeue":
+		dequeue(stop)
 		return
 	case "api":
 		go serveAPI()
