@@ -51,6 +51,9 @@ func (r *Reports) Droplet(d *inventory.Droplet) *pb.Droplet {
 	if d.Boot != nil && d.Phase == inventory.Booting {
 		m.BootMessage = d.Boot.Message
 	}
+	if d.HealthFailure != nil && d.Phase == inventory.Serving {
+		m.HealthFailure = d.HealthFailure.Message
+	}
 	if u := d.Upstream; u != nil {
 		m.Status = StatusMember
 		if u.Tag == "" {

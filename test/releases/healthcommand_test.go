@@ -324,3 +324,50 @@ func TestHealthCommandOfACITokenSurvivesARestore(t *testing.T) {
 		s.expect(4, "deploy jobs shop:v2", exitedWith)
 	})
 }
+
+func TestRollbackSkipsAReleaseThatALinkedWorkerRejected(t *testing.T) {
+	run(t, shop("min: 1")+checkedJobs("min: 1"), func(s site) {
+		s.script("jobs", "v2", takesNoJobs)
+		s.expect(4, "deploy shop shop:v2", "pool shop runs shop:v2, and pool jobs keeps shop:v1", "`doproxy rollback shop`")
+		s.expect(0, "deploy shop shop:v3")
+
+		s.expect(0, "rollback shop")
+		s.wantList("web servers", s.serving(), "v1")
+		s.wantList("workers", s.running("jobs"), "v1")
+	})
+}
+
+func TestWayBackOfALinkedWorkerNamesItsSource(t *testing.T) {
+	run(t, shop("min: 1")+checkedJobs("min: 1"), func(s site) {
+		s.expect(0, "deploy shop shop:v2")
+		s.script("jobs", "v1", takesNoJobs)
+		s.expect(4, "rollback shop", exitedWith, "`doproxy rollback shop --to 2`")
+		s.expect(0, "rollback shop --to 2")
+	})
+}
+
+func TestDeployDuringAQueueOutageDoesNotBlameOneSide(t *testing.T) {
+	run(t, checkedWorkers("v1", "min: 2"), func(s site) {
+		s.script("jobs", "v1", takesNoJobs)
+		s.script("jobs", "v2", takesNoJobs)
+		time.Sleep(2 * time.Minute)
+		s.expect(0, "deploy jobs shop:v2 --no-wait")
+		time.Sleep(time.Minute)
+		problems := strings.Join(s.problems("status"), "")
+		s.wantNone(problems, "nly the old droplets", "let the rollout finish", "doproxy rollback", "firewalls")
+		s.wantMatch("problems", problems, "check the queue")
+
+		s.expect(4, "rollout status jobs --watch", "the old workers fail theirs too")
+	})
+}
+
+func TestWaivedWorkerIsNotShownAsHealthy(t *testing.T) {
+	run(t, checkedWorkers("v1", "min: 2"), func(s site) {
+		s.script("jobs", "v2", takesNoJobs)
+		for range 2 {
+			s.wantNone(s.expect(0, "deploy jobs shop:v2 --skip-guard"), "all serving")
+		}
+		s.expect(0, "droplet list jobs", exitedWith)
+		s.expect(0, "droplet list jobs -o json", `"health_failure": "`+exitedWith)
+	})
+}

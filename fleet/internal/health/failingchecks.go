@@ -72,6 +72,8 @@ func checkFix(p *inventory.Pool, result string) string {
 	switch {
 	case p.Template.Container == nil:
 		return healthcheck.Fix(result)
+	case p.Worker && !healthcheck.IsConnectError(result):
+		return "check that the container keeps running and passes any health command" + logs
 	case p.Worker:
 		return "check that the container keeps running, and that firewalls let every load balancer reach that port" + logs
 	case healthcheck.IsErrorResponse(result): // it listens

@@ -24,6 +24,9 @@ func PoolReadyText(pool *doproxyv1.Pool, wanted int32) string {
 		return fmt.Sprintf("%s has %s serving, and will have %d after its rollout.\n", name, view.Counted(pool.GetServing(), "droplet"),
 			pool.GetDesired())
 	}
+	if pool.GetWorker() && pool.GetUnhealthy() > 0 { // their health command is waived
+		return fmt.Sprintf("%s has %s (%d unhealthy).\n", name, view.Counted(pool.GetDesired(), "droplet"), pool.GetUnhealthy())
+	}
 	switch pool.GetDesired() {
 	case 0:
 		has = "has no droplets"

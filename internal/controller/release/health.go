@@ -142,8 +142,16 @@ func (in input) checkedBoot(d *inventory.Droplet, o observation) *inventory.Boot
 	}
 	if release.IsBootFatal(in.state, in.pool, d, in.reports, in.now) {
 		boot.State = inventory.BootFailed
-		boot.Message += "; it has not passed within " + inventory.Duration(release.HealthCommandPatience).String() +
-			", and policy.boot_deadline can allow longer"
+		boot.Message += "; " + in.rejectionHint()
 	}
 	return boot
+}
+
+// rejectionHint says what else than the release may explain that a new worker has not passed its health command.
+func (in input) rejectionHint() string {
+	if release.IsHealthFailureShared(in.droplets()) {
+		return "the old workers fail theirs too, so check the queue"
+	}
+	return fmt.Sprintf("it has not passed within %s, and policy.boot_deadline can allow longer",
+		inventory.Duration(release.HealthCommandPatience))
 }

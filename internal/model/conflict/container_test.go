@@ -20,6 +20,14 @@ func findIn(c inventory.Container) []conflict.Conflict {
 	return conflict.FindInContainer(&inventory.PoolSpec{Template: inventory.Template{Container: &c}})
 }
 
+func TestComposeSyntaxInAHealthCommand(t *testing.T) {
+	for _, line := range []string{"CMD curl localhost", "CMD-SHELL true"} {
+		if got := findIn(inventory.Container{HealthCommand: words(line)}); len(got) != 1 {
+			t.Errorf("%q: got %v, want 1 conflict", line, got)
+		}
+	}
+}
+
 func TestShellSyntaxInEveryCommand(t *testing.T) {
 	for _, line := range []string{
 		"gunicorn -b 0.0.0.0:$PORT app", "serve --port=${PORT:-80}", "serve [::]:$PORT", "a && b", "a | b", "a ; b", "a >/dev/null", "a 2>&1",

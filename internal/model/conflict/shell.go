@@ -1,6 +1,7 @@
 package conflict
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"regexp"
@@ -41,18 +42,33 @@ func findShellSyntax(pool string, c *inventory.Container) (all []Conflict) {
 	check("entrypoint", nil, c.Entrypoint)
 	check("command", c.Entrypoint, c.Command)
 	check("release_command", c.Entrypoint, c.ReleaseCommand)
-	check("health_command", nil, c.HealthCommand) // it does not pass through the entrypoint
+	if word, problem := describeHealthCommand(c.HealthCommand); problem != "" {
+		all = append(all, Conflict{Pool: pool, Field: "template.container.health_command", Value: strconv.Quote(word), Message: problem})
+	}
 	for i, job := range c.Jobs {
 		check(fmt.Sprintf("jobs[%d].command", i), c.Entrypoint, job.Command)
 	}
 	return all
 }
 
+const unlessShell = ", unless the image's entrypoint is a shell"
+
+// describeHealthCommand is describeShellSyntax for a command that does not pass through the entrypoint, and may be copied from Compose.
+func describeHealthCommand(command []string) (word, problem string) {
+	switch word = cmp.Or(command...); word {
+	case "CMD":
+		return word, "is Docker's syntax, and no program: remove it"
+	case "CMD-SHELL":
+		return word, "is Docker's syntax, and no program: replace it with sh, -c"
+	}
+	word, problem = describeShellSyntax(nil, command)
+	return word, strings.TrimSuffix(problem, unlessShell)
+}
+
 // describeShellSyntax returns the first word of a command that only a shell would understand, and what to do. Both may be empty.
 func describeShellSyntax(entrypoint, command []string) (word, problem string) {
 	const literal = "is passed on as it is written, because no shell reads the list: "
 	const useShell = `[sh, -c, "…"], with exec before the last program`
-	const unlessShell = ", unless the image's entrypoint is a shell"
 	if len(command) == 0 || isInterpreted(slices.Concat(entrypoint, command)) {
 		return "", ""
 	}

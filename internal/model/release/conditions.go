@@ -1,6 +1,7 @@
 package release
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -139,6 +140,24 @@ func ReturnTarget(st *inventory.State, r *inventory.Rollout) *inventory.Generati
 
 // ReturnAdvice says how to return to a release that worked, after a rollout that has completed.
 func ReturnAdvice(st *inventory.State, r *inventory.Rollout) string {
+	advice := returnAdvice(st, rolloutToUndo(st, r))
+	if isWorkerPool(st, r.Pool) {
+		return "check the queue that the workers use; if it works, " + advice
+	}
+	return advice
+}
+
+// rolloutToUndo returns the rollout of a linked pool's source if that has caused r, and otherwise r.
+func rolloutToUndo(st *inventory.State, r *inventory.Rollout) *inventory.Rollout {
+	p := st.Pools.Get(r.Pool)
+	previous := st.Generation(r.Pool, r.Generation-1)
+	if p == nil || previous == nil || !LeavesSource(p, previous) {
+		return r
+	}
+	return cmp.Or(st.Rollouts.Get(p.Template.Source()), r)
+}
+
+func returnAdvice(st *inventory.State, r *inventory.Rollout) string {
 	command := "doproxy rollback " + r.Pool
 	previous := lastServedBefore(st, r.Pool, beforeRestarts(st, r))
 	if IsRollback(st, r) { // a second rollback must name its target
@@ -150,9 +169,6 @@ func ReturnAdvice(st *inventory.State, r *inventory.Rollout) string {
 	}
 	p := st.Pools.Get(r.Pool)
 	caveat := RollbackCaveat(st, p, previous)
-	if isWorkerPool(st, r.Pool) {
-		return "check the queue that the workers use; if it works, return to the previous release with `" + command + "`" + caveat
-	}
 	if !hasFailedRequests(previous) {
 		return "return to the previous release with `" + command + "`" + caveat
 	}

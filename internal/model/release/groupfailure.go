@@ -1,6 +1,10 @@
 package release
 
-import "github.com/doproxy/doproxy/inventory"
+import (
+	"fmt"
+
+	"github.com/doproxy/doproxy/inventory"
+)
 
 // GroupFailure returns the generation that a source must return to, because its release is bad in it or in a linked pool, and the
 // generation that failed. Both are nil otherwise. source may be nil.
@@ -95,4 +99,23 @@ func ownerOfFailure(st *inventory.State, p *inventory.Pool) string {
 		return p.Template.Source()
 	}
 	return p.Name
+}
+
+// DescribeSplit says that a linked pool has failed with a release that its source keeps, and how to end that. Both are "" otherwise.
+func DescribeSplit(st *inventory.State, p *inventory.Pool) (message, fix string) {
+	source := st.Pools.Get(p.Template.Source())
+	survivor := Survivor(st, p)
+	if source == nil || survivor == nil || !LeavesSource(p, survivor) {
+		return "", ""
+	}
+	if StateOf(st, source) != Complete || hasSourceNoWayBack(st, p) {
+		return "", ""
+	}
+
+	message = fmt.Sprintf("pool %s runs %s, and pool %s keeps %s", source.Name, source.Template.Container.Image,
+		p.Name, survivor.Template.Container.Image)
+	if source.Template.Container.Image == survivor.Template.Container.Image {
+		message = fmt.Sprintf("pool %s runs the new release, and pool %s keeps the previous one", source.Name, p.Name)
+	}
+	return message, "or roll both back with `doproxy rollback " + source.Name + "`" + UndoCaveat(st, CurrentRollout(st, source))
 }

@@ -99,8 +99,8 @@ func IsRejected(st *inventory.State, g *inventory.Generation) bool {
 	return g.Failure != "" || (next != nil && next.Restored > 0)
 }
 
-// LastGood returns the default target of a rollback, or nil. That is the previous release that has served, unless its requests were
-// measured as failing and an earlier one worked.
+// LastGood returns the default target of a rollback, or nil. That is the previous release that has served, unless it is known to fail and
+// an earlier one worked.
 func LastGood(st *inventory.State, r *inventory.Rollout) *inventory.Generation {
 	if IsInProgress(r) { // the rollback abandons it, and returns to the droplets that still serve
 		return lastServedBefore(st, r.Pool, r.Generation)
@@ -110,7 +110,7 @@ func LastGood(st *inventory.State, r *inventory.Rollout) *inventory.Generation {
 	if previous == nil { // only restarts have followed the pool's first release
 		return lastServedBefore(st, r.Pool, r.Generation)
 	}
-	if hasFailedRequests(previous) {
+	if isKnownToFail(st, previous) {
 		return cmp.Or(lastWorkingAlternative(st, r), previous)
 	}
 	return previous
@@ -151,6 +151,28 @@ func lastAlternativeToSuggest(st *inventory.State, r *inventory.Rollout) *invent
 	return cmp.Or(lastWorkingAlternative(st, r), lastAlternative(st, r, hasFailed))
 }
 
+// isKnownToFail reports whether a generation that has served was measured as failing its requests, or has failed in a linked pool.
+func isKnownToFail(st *inventory.State, g *inventory.Generation) bool {
+	return hasFailedRequests(g) || slices.ContainsFunc(Linked(st, g.Pool), func(linked *inventory.Pool) bool {
+		return hasRejectedRelease(st, linked, g.Template.Container)
+	})
+}
+
+// hasRejectedRelease reports whether a linked pool has tried a release of its source, and never completed it because it failed.
+func hasRejectedRelease(st *inventory.State, linked *inventory.Pool, c *inventory.Container) bool {
+	hasFailed := false
+	for _, g := range st.PoolGenerations(linked.Name) {
+		if !Same(g.Template.Container, c) {
+			continue
+		}
+		if !g.Completed.IsZero() {
+			return false
+		}
+		hasFailed = hasFailed || (g.Failure != "" && Reason(g.FailureReason) != OutageLasted)
+	}
+	return hasFailed
+}
+
 func lastAlternative(st *inventory.State, r *inventory.Rollout, isExcluded func(*inventory.Generation) bool) *inventory.Generation {
 	current := st.Generation(r.Pool, r.Generation)
 	if current == nil {
@@ -162,7 +184,7 @@ func lastAlternative(st *inventory.State, r *inventory.Rollout, isExcluded func(
 		if g.Template.Source() != current.Template.Source() {
 			return nil
 		}
-		if hasFailedRequests(g) || isExcluded(g) {
+		if isKnownToFail(st, g) || isExcluded(g) {
 			excluded = append(excluded, &g.Template)
 		}
 		if !g.Completed.IsZero() && !slices.ContainsFunc(excluded, g.Template.IsEquivalent) {

@@ -26,6 +26,8 @@ func DropletState(d *pb.Droplet) Cell {
 	case d.GetPhase() == pb.Phase_PHASE_DELETING:
 		c.Text = "being deleted"
 	case d.GetPhase() != pb.Phase_PHASE_SERVING:
+	case d.GetHealthFailure() != "":
+		c = Cell{Text: "down: " + d.GetHealthFailure(), Tone: Bad}
 	case isDown(d):
 		c = Cell{Text: "down", Tone: Bad}
 	case d.GetEjection() != nil:
@@ -232,6 +234,9 @@ func failingCheck(d *pb.Droplet) string {
 	isBooting := d.GetPhase() == pb.Phase_PHASE_BOOTING
 	if !isBooting && d.GetPhase() != pb.Phase_PHASE_SERVING || d.GetStatus() != "active" && d.GetStatus() != api.StatusMember {
 		return ""
+	}
+	if d.GetHealthFailure() != "" {
+		return d.GetHealthFailure()
 	}
 	why, nodes := "", []string(nil)
 	for _, h := range d.GetHealth() {

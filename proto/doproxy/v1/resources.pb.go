@@ -3956,7 +3956,10 @@ type Droplet struct {
 	// HAProxy weight, derived from the capacity. 0 in a pool without variants.
 	Weight int32 `protobuf:"varint,32,opt,name=weight,proto3" json:"weight,omitempty"`
 	// What a booting container droplet is doing, such as "pulling the image".
-	BootMessage   string `protobuf:"bytes,50,opt,name=boot_message,json=bootMessage,proto3" json:"boot_message,omitempty"`
+	BootMessage string `protobuf:"bytes,50,opt,name=boot_message,json=bootMessage,proto3" json:"boot_message,omitempty"`
+	// Why a serving worker does not pass its health command. A rollback or a skipped guard may let it
+	// pass its health check regardless.
+	HealthFailure string `protobuf:"bytes,51,opt,name=health_failure,json=healthFailure,proto3" json:"health_failure,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4218,6 +4221,13 @@ func (x *Droplet) GetWeight() int32 {
 func (x *Droplet) GetBootMessage() string {
 	if x != nil {
 		return x.BootMessage
+	}
+	return ""
+}
+
+func (x *Droplet) GetHealthFailure() string {
+	if x != nil {
+		return x.HealthFailure
 	}
 	return ""
 }
@@ -7921,7 +7931,7 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\vLaggingNode\x12(\n" +
 	"\x04node\x18\x01 \x01(\tB\x14\xe0A\x03\xfaA\x0e\n" +
 	"\fdoproxy/NodeR\x04node\x12\x19\n" +
-	"\x05error\x18\x02 \x01(\tB\x03\xe0A\x03R\x05error\"\x8c\v\n" +
+	"\x05error\x18\x02 \x01(\tB\x03\xe0A\x03R\x05error\"\xb8\v\n" +
 	"\aDroplet\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\bR\x04name\x12\x1f\n" +
 	"\bhostname\x18\x02 \x01(\tB\x03\xe0A\x03R\bhostname\x12(\n" +
@@ -7967,7 +7977,8 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x10placement_reason\x18\x1e \x01(\tB\x03\xe0A\x03R\x0fplacementReason\x12\x1f\n" +
 	"\bcapacity\x18\x1f \x01(\x05B\x03\xe0A\x03R\bcapacity\x12\x1b\n" +
 	"\x06weight\x18  \x01(\x05B\x03\xe0A\x03R\x06weight\x12&\n" +
-	"\fboot_message\x182 \x01(\tB\x03\xe0A\x03R\vbootMessage:H\xeaAE\n" +
+	"\fboot_message\x182 \x01(\tB\x03\xe0A\x03R\vbootMessage\x12*\n" +
+	"\x0ehealth_failure\x183 \x01(\tB\x03\xe0A\x03R\rhealthFailure:H\xeaAE\n" +
 	"\x0fdoproxy/Droplet\x12\x1fpools/{pool}/droplets/{droplet}*\bdroplets2\adroplet\"\xbe\x01\n" +
 	"\bEjection\x12>\n" +
 	"\n" +

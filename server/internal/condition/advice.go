@@ -17,6 +17,8 @@ import (
 func adviseOnDeploy(st *inventory.State, p *inventory.Pool, c *inventory.Condition) {
 	r := release.CurrentRollout(st, p)
 	switch {
+	case mayQueueBeDown(st, r): // the fix names their queue
+		keepRelease(c)
 	case doOnlyOldFail(st, r):
 		c.Message = prose.Sentences(c.Message, "only the old droplets fail")
 		c.Fix = adviseFinishing(r, c.Fix)
@@ -94,6 +96,20 @@ func doOnlyOldFail(st *inventory.State, r *inventory.Rollout) bool {
 		doOldFail = true
 	}
 	return doOldFail
+}
+
+// mayQueueBeDown reports whether a rollout's old workers fail their health command, and no new one has passed its own. A queue
+// that is down then explains more than either release.
+func mayQueueBeDown(st *inventory.State, r *inventory.Rollout) bool {
+	doOldFail := false
+	for _, d := range st.PoolDroplets(r.Pool) {
+		isNew := release.IsNew(st, r, d)
+		if isNew && d.Phase == inventory.Serving && d.HealthFailure == nil {
+			return false
+		}
+		doOldFail = doOldFail || (!isNew && d.HealthFailure != nil)
+	}
+	return release.IsInProgress(r) && doOldFail
 }
 
 func isFailingInService(st *inventory.State, d *inventory.Droplet) bool {

@@ -211,7 +211,7 @@ func (s *Service) rolloutOperation(pool string, generation int64, size operation
 		if awaitsStallReport(m, now) {
 			next = m.GetRollout().GetStallTime().AsTime().Add(stallReportWait)
 		} else if err == nil {
-			err = view.WithLog(api.RolloutStopped(m), m.GetRollout().GetStartFailure().GetLog())
+			err = view.WithLog(withSplit(api.RolloutStopped(m), st, pool), m.GetRollout().GetStartFailure().GetLog())
 		}
 		op := api.RolloutOperation(m)
 		// Only the details get these, because they delay nothing.

@@ -2,6 +2,7 @@ package operationservice
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"time"
 
@@ -116,6 +117,19 @@ func outageError(st *inventory.State, p *inventory.Pool, wasFollowed bool, now t
 		return api.OperationStopped(api.PoolName(p.Name), release.SiteDownMessage(st, r), release.ReturnAdvice(st, r))
 	}
 	return nil
+}
+
+// withSplit adds to the error of a linked pool's rollout that its source keeps the release. stopped may be nil.
+func withSplit(stopped error, st *inventory.State, pool string) error {
+	e, isStopped := errors.AsType[*api.Error](stopped)
+	if !isStopped {
+		return stopped
+	}
+	if message, fix := release.DescribeSplit(st, st.Pools.Get(pool)); message != "" {
+		e.Message += "; " + message
+		e.Metadata["fix"] += "\n" + fix
+	}
+	return e
 }
 
 // failedChecksError returns an error if a pool's current generation stays although it fails a declared check, or if the rollout of a
