@@ -21,8 +21,7 @@ func PoolChanges(meta *inventory.Meta, before, after *inventory.Pool) []*pb.Fiel
 	if before != nil {
 		old, desired = before.PoolSpec, fmt.Sprint(before.Desired)
 	}
-	now := after.PoolSpec
-	found := changes(withHashes(meta, old), withHashes(meta, now))
+	found := specChanges(withHashes(meta, old), withHashes(meta, after.PoolSpec), before == nil)
 	if after.Members != nil { // doproxy neither names nor counts them
 		return slices.DeleteFunc(found, func(c *pb.FieldChange) bool { return c.Field == "hostname_prefix" })
 	}
@@ -34,6 +33,39 @@ func PoolChanges(meta *inventory.Meta, before, after *inventory.Pool) []*pb.Fiel
 		found = slices.Insert(found, i, &pb.FieldChange{Field: "desired", Before: desired, After: size})
 	}
 	return found
+}
+
+// specChanges compares two pools' specs. The default of rollout.max_surge depends on the template, so the schema cannot supply it.
+func specChanges(before, after inventory.PoolSpec, isNew bool) []*pb.FieldChange {
+	wasSet, isSet := hasMaxSurge(&before), hasMaxSurge(&after)
+	if wasSet == isSet {
+		return changes(before, after)
+	}
+
+	previous := before
+	if isNew { // a new pool is compared with its own default
+		previous.Template = after.Template
+	}
+	before.Rollout = withMaxSurge(&previous)
+	after.Rollout = withMaxSurge(&after)
+
+	found := changes(before, after)
+	for _, c := range found {
+		if c.Field == "rollout.max_surge" {
+			c.Before = markDefault(c.Before, wasSet)
+			c.After = markDefault(c.After, isSet)
+		}
+	}
+	return found
+}
+
+func hasMaxSurge(s *inventory.PoolSpec) bool { return s.Rollout != nil && s.Rollout.MaxSurge != nil }
+
+// withMaxSurge returns a copy of a pool's rollout policy in which the effective max_surge is explicit.
+func withMaxSurge(s *inventory.PoolSpec) *inventory.RolloutPolicy {
+	policy := *cmp.Or(s.Rollout, new(inventory.RolloutPolicy))
+	policy.MaxSurge = s.RolloutWithDefaults().MaxSurge
+	return &policy
 }
 
 // SettingsChanges are the fields in which two settings differ, with hashes in place of secrets.

@@ -24,6 +24,41 @@ func TestChangesShowTheDefaultThatHolds(t *testing.T) {
 	}
 }
 
+func TestChangesShowTheSurgeOfContainers(t *testing.T) {
+	pool := func(container *inventory.Container, surge *inventory.Amount) *inventory.Pool {
+		spec := inventory.PoolSpec{Template: inventory.Template{Container: container}}
+		if surge != nil {
+			spec.Rollout = &inventory.RolloutPolicy{MaxSurge: surge}
+		}
+		return &inventory.Pool{PoolSpec: spec}
+	}
+	app := &inventory.Container{Image: "app:v1"}
+	zero, quarter, all := &inventory.Amount{}, &inventory.Amount{N: 25, IsPercent: true}, &inventory.Amount{N: 100, IsPercent: true}
+
+	for name, test := range map[string]struct {
+		before, after *inventory.Pool
+		want          string
+	}{
+		"set":                  {pool(app, nil), pool(app, zero), "100% (default) → 0"},
+		"removed":              {pool(app, zero), pool(app, nil), "0 → 100% (default)"},
+		"other pools' default": {pool(app, nil), pool(app, quarter), "100% (default) → 25%"},
+		"own default":          {pool(app, nil), pool(app, all), ""},
+		"new pool":             {nil, pool(app, zero), "100% (default) → 0"},
+		"new pool, unset":      {nil, pool(app, nil), ""},
+		"no container":         {pool(nil, nil), pool(nil, zero), "25% (default) → 0"},
+	} {
+		got := ""
+		for _, c := range PoolChanges(nil, test.before, test.after) {
+			if c.GetField() == "rollout.max_surge" {
+				got = c.GetBefore() + " → " + c.GetAfter()
+			}
+		}
+		if got != test.want {
+			t.Errorf("%s: got %q, want %q", name, got, test.want)
+		}
+	}
+}
+
 // TestNoChangeWhereNothingChanges: whoever writes down what holds anyway changes nothing.
 func TestNoChangeWhereNothingChanges(t *testing.T) {
 	variant := func(v *pb.Variant) *pb.Pool {
