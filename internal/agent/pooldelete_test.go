@@ -34,10 +34,23 @@ func (c migrationRig) wantDeleted() {
 	}
 }
 
+func TestPoolDeleteDryRunShowsDropletsInAPipe(t *testing.T) {
+	runMigrations(t, 1, func(c migrationRig) {
+		c.expect(0, "apply "+c.file("v1", "min: 2"))
+		for _, flags := range []string{"--dry-run", "--dry-run --yes"} {
+			c.expect(0, "pool delete shop "+flags, "Would delete pool shop and its 2 droplets.", "needs --delete-droplets")
+		}
+		if out := c.expect(0, "pool delete shop --dry-run --delete-droplets"); strings.Contains(out, "needs") {
+			t.Errorf("got %q, want no advice to pass the flag", out)
+		}
+		c.wantUntouched()
+	})
+}
+
 func TestPoolDeleteAsksFirst(t *testing.T) {
 	runMigrations(t, 1, func(c migrationRig) {
 		c.expect(0, "apply "+c.file("v1", "min: 2"))
-		for _, flags := range []string{"", "--yes", "--dry-run"} {
+		for _, flags := range []string{"", "--yes"} {
 			c.expect(cli.ExitRefused, "pool delete shop "+flags, "`doproxy pool delete shop --delete-droplets`")
 		}
 		c.expect(0, "pool delete shop --delete-droplets --dry-run", "Would delete pool shop and its 2 droplets.")

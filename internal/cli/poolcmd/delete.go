@@ -65,12 +65,16 @@ func (d deletion) run() error {
 	}
 
 	subject := "pool " + d.pool
-	if d.withDroplets || d.canAsk() {
+	mayDeleteDroplets := d.withDroplets || d.canAsk()
+	if mayDeleteDroplets || d.dryRun {
 		droplets, err := d.removeDroplets()
 		switch {
 		case err != nil:
 			return err
 		case droplets != "" && d.dryRun: // the cluster would reject the deletion, because the droplets still exist
+			if !mayDeleteDroplets {
+				d.s.Warnf("pool %s is not empty, so deleting it without a prompt needs --delete-droplets", d.pool)
+			}
 			return d.show(subject + " and " + droplets)
 		}
 	}
