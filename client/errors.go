@@ -145,6 +145,7 @@ func (c *Client) explainDenied(e *Error, srv *server) {
 		e.status = status.FromProto(p)
 		e.Advice = append(e.Advice, c.howToIdentify()...)
 	case e.Code() != codes.Unauthenticated && e.Code() != codes.PermissionDenied, source == "":
+	case e.Code() == codes.PermissionDenied && len(ServerAdvice(e.status)) > 0: // the server has a fix that needs no other token
 	case srv.isRemote():
 		e.Advice = append(e.Advice, "the token comes from "+source+": use another one, or "+makeToken)
 	default:

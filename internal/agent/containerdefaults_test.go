@@ -85,6 +85,24 @@ func TestOnlyAdminSetsHostScripts(t *testing.T) {
 	})
 }
 
+// TestDeniedApplyAdvisesChangingTheFile checks that a pipeline is not told to get a token with more rights.
+func TestDeniedApplyAdvisesChangingTheFile(t *testing.T) {
+	runMigrations(t, 1, func(c migrationRig) {
+		const pool = "pools: [{name: shop, min: 1, backend: {hosts: [shop.test]}, template: {container: {image: 'shop:v1', port: 8080}}}]"
+		c.expect(0, "apply -f "+writeFile(t, pool))
+		ci := c.asCI()
+
+		for file, fix := range map[string]string{
+			"ingress: {https: {}}\n" + pool:                     "fix: move the cluster settings, such as ingress, to a separate file",
+			strings.Replace(pool, "shop.test", "other.test", 1): "fix: keep the values from `doproxy pool show shop -o yaml`",
+		} {
+			if out := c.expect(8, "apply -f "+writeFile(t, file)+ci, fix); strings.Contains(out, "the token comes from") {
+				t.Errorf("got %q, want no advice about the token", out)
+			}
+		}
+	})
+}
+
 func TestCrashIsShownAtFirstExitAndStaysInHistory(t *testing.T) {
 	const crashError, crashEvery = "order.rb:2: uninitialized constant Billable (NameError)", 40 * time.Second
 	log := crashError

@@ -54,7 +54,7 @@ func grantedOptions() (names string) {
 // checkApply admits only the caller's own pools. Even unchanged settings are denied, because the response would confirm a guessed secret.
 func (i *Identity) checkApply(req *pb.ApplyRequest) error {
 	if req.GetPool() == nil {
-		return errNotGranted(i, "cluster settings", "move them to a separate file for an admin")
+		return errNotGranted(i, "cluster settings", "move the cluster settings, such as ingress, to a separate file that an admin applies")
 	}
 	if !slices.ContainsFunc(i.Pools, func(pool string) bool { return api.PoolName(pool) == req.GetPool().GetName() }) {
 		return withClaim(errOtherPool(i, "Apply"), "Apply")
@@ -115,7 +115,8 @@ func collectDenied(values map[string]string, field string, value any) {
 }
 
 func errNotGranted(i *Identity, what, fix string) error {
-	e := denied(i, api.ReasonRoleMissing, fmt.Sprintf("%s may not change %s: %s", i.Name, what, fix))
+	e := denied(i, api.ReasonRoleMissing, fmt.Sprintf("%s may not change %s", i.Name, what))
+	e.Metadata["fix"] = fix
 	e.Claim = api.NothingChanged
 	return e
 }
