@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/crypto/ssh"
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/internal/cli/clierr"
@@ -20,6 +21,7 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/command"
 	"github.com/doproxy/doproxy/internal/cli/progress"
 	"github.com/doproxy/doproxy/internal/cli/session"
+	"github.com/doproxy/doproxy/internal/remote/cloudaccess"
 	"github.com/doproxy/doproxy/internal/remote/openssh"
 	"github.com/doproxy/doproxy/internal/remote/provision"
 )
@@ -89,25 +91,47 @@ func (r *recovery) run() (err error) {
 		return err
 	}
 	r.holder = fmt.Sprintf("recovered-%.3x", sha256.Sum256(key.Marshal()))
-	droplets, err := r.listBalancers()
+	v, err := r.obtainInvitation(uid, key)
 	if err != nil {
 		return err
 	}
-	v, err := r.requestInvitation(droplets) // an earlier run or invitation may have installed the key
-	if err != nil {
-		spare, err := r.chooseSpare(droplets)
-		if err != nil {
-			return err
-		}
-		if err := addGrantedKey(r.s.Ctx, r.account, uid, r.holder, key); err != nil {
-			return err
-		}
-		if v, err = r.awaitReplacement(spare); err != nil {
-			return err
-		}
-	}
 	v.Name, v.SSH = r.name, true
 	return join(r.s, v)
+}
+
+// obtainInvitation returns an invitation from a load balancer that admits the key. If none does, it has the cluster create one.
+func (r *recovery) obtainInvitation(uid string, key ssh.PublicKey) (invitation, error) {
+	droplets, err := r.listBalancers()
+	if err != nil {
+		return invitation{}, err
+	}
+	if v, err := r.requestInvitation(droplets); err == nil { // an earlier run or invitation has installed the key
+		r.showKeyID(uid, key)
+		return v, nil
+	}
+
+	spare, err := r.chooseSpare(droplets)
+	if err != nil {
+		return invitation{}, err
+	}
+	if err := addGrantedKey(r.s.Ctx, r.account, uid, r.holder, key); err != nil {
+		return invitation{}, err
+	}
+	r.showKeyID(uid, key)
+	return r.awaitReplacement(spare)
+}
+
+// showKeyID prints the key in a form that the ssh_keys settings accept, which its SHA256 fingerprint is not. If the account does not list
+// the key, that form is its MD5 fingerprint.
+func (r *recovery) showKeyID(uid string, key ssh.PublicKey) {
+	fingerprint := ssh.FingerprintLegacyMD5(key)
+	label := "fingerprint " + fingerprint
+
+	granted, _ := r.account.GrantedKeys(r.s.Ctx, uid) // a failed lookup must not stop the recovery
+	if i := slices.IndexFunc(granted, func(k cloudaccess.GrantedKey) bool { return k.Fingerprint == fingerprint }); i >= 0 {
+		label = "ID " + granted[i].ID
+	}
+	r.s.Noticef("to list this machine's SSH key in load_balancers.ssh_keys, use the %s", label)
 }
 
 // findUID reads the cluster's uid from the tag that launch created.
