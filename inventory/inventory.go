@@ -104,6 +104,8 @@ type Pool struct {
 	ImportProtected []int64 `json:"import_protected,omitempty"`
 	// Cause is what changed Desired, Remove or Import last; nil in records from before that member.
 	Cause *Cause `json:"cause,omitempty"`
+	// SetBy records who set the values that another caller's file could undo.
+	SetBy SetBy `json:"set_by,omitzero"`
 	// Paused holds every change at the cloud for this pool; nil is not.
 	Paused *Pause `json:"paused,omitempty"`
 

@@ -46,6 +46,8 @@ manual start and an unrelated change to a paused pool.
 
 Each section in the file replaces the stored section as a whole. If that disables
 failover or HTTPS, or has a similar effect, apply warns and, in a terminal, asks first.
+So it does before it ends another caller's maintenance, replaces another caller's image,
+cuts a size override, or removes serving droplets with a lower max.
 
 Routing changes (hosts, paths, routes, redirects, maintenance) reach all load balancers
 together. Any other backend change, such as a port or a health check, is tried on one load

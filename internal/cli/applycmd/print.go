@@ -25,6 +25,7 @@ func (a applyResult) print(s *session.Session, waits bool) {
 		if !waits {
 			s.Print(summaries(res))
 		}
+		s.Print(render.NotesText(res))
 		s.PrintWarnings(render.PoolWarnings(res.GetPool()))
 		if a.isDryRun && (res.GetCreated() || len(res.GetChanges()) > 0) {
 			s.Print(render.ForecastText(s.Style, res.GetForecast()) + render.OrdersText(res.GetCertificateHosts()))

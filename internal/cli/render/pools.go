@@ -79,6 +79,11 @@ func PoolWarnings(p *doproxyv1.Pool) []string {
 	})
 }
 
+// NotesText returns the remarks on a pool's change that need no action, one per line.
+func NotesText(res *doproxyv1.PoolChange) string {
+	return view.Each(res.GetNotes(), func(note string) string { return "  note: " + output.Sanitize(note) + "\n" })
+}
+
 // ForecastText describes the expected effect of a request, one sentence per line. It is empty without a forecast.
 func ForecastText(st output.Style, f *doproxyv1.Forecast) string {
 	return st.Text(view.ForecastText(output.Sanitized(f)))

@@ -112,6 +112,7 @@ func ParseSecrets(data []byte) (values map[string]string, warnings []string, err
 
 	slices.Sort(names)
 	warnings = append(warnings, "secrets are masked everywhere in logs, even common words and numbers: move "+
-		strings.Join(names, ", ")+" to template.container.env or env_file, or lengthen those that are real secrets")
+		strings.Join(names, ", ")+" to template.container.env or env_file, or lengthen those that are real secrets. "+
+		"A stored secret overrides env, so also run `doproxy secret delete POOL NAME` for each one that you move")
 	return values, []string{strings.Join(warnings, ". Also, ")}, err
 }

@@ -70,7 +70,9 @@ LOG=off
 	want := []string{
 		"lines 7, 8 have $ or backticks, which are not expanded: write the final values of MAIL_FROM_NAME, VITE_APP_NAME, in single quotes. " +
 			"Also, secrets are masked everywhere in logs, even common words and numbers: " +
-			"move APP_DEBUG, APP_NAME, DB_USERNAME, QUEUE_CONNECTION to template.container.env or env_file, or lengthen those that are real secrets",
+			"move APP_DEBUG, APP_NAME, DB_USERNAME, QUEUE_CONNECTION to template.container.env or env_file, " +
+			"or lengthen those that are real secrets. " +
+			"A stored secret overrides env, so also run `doproxy secret delete POOL NAME` for each one that you move",
 	}
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %q, %v; want %q", got, err, want)

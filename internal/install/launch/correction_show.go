@@ -31,6 +31,9 @@ func (pl *planner) explainFile(p *plan) {
 	}
 	for _, result := range c.changes {
 		pool := output.Sanitized(result.GetPool())
+		for _, note := range result.GetNotes() {
+			pl.console.Noticef("pool %s: %s", poolID(pool), output.Sanitize(note))
+		}
 		for _, warning := range pool.GetWarnings() {
 			pl.console.Warnf("pool %s: %s", poolID(pool), output.JoinColon(warning.GetField(), warning.GetMessage()))
 		}

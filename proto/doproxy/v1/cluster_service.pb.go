@@ -1098,7 +1098,8 @@ type GetStatusResponse struct {
 	Unreadable []*UnreadableRecord `protobuf:"bytes,10,rep,name=unreadable,proto3" json:"unreadable,omitempty"`
 	// The node that handled the request: "nodes/{node}".
 	Node string `protobuf:"bytes,11,opt,name=node,proto3" json:"node,omitempty"`
-	// Current hourly cost of all droplets, in millionths of a US dollar.
+	// Hourly cost of all droplets without this change, once earlier changes complete, in millionths
+	// of a US dollar.
 	CostHourlyMicros int64 `protobuf:"varint,12,opt,name=cost_hourly_micros,json=costHourlyMicros,proto3" json:"cost_hourly_micros,omitempty"`
 	// Why the leader's last call to DigitalOcean failed; empty if it did not.
 	CloudError string `protobuf:"bytes,13,opt,name=cloud_error,json=cloudError,proto3" json:"cloud_error,omitempty"`
@@ -2113,6 +2114,8 @@ type PoolChange struct {
 	Generation int64 `protobuf:"varint,5,opt,name=generation,proto3" json:"generation,omitempty"`
 	// Hosts for which certificates would be ordered. Set only with validate_only.
 	CertificateHosts []string `protobuf:"bytes,6,rep,name=certificate_hosts,json=certificateHosts,proto3" json:"certificate_hosts,omitempty"`
+	// Human-readable remarks that need no action. Those that do are in pool.warnings.
+	Notes []string `protobuf:"bytes,7,rep,name=notes,proto3" json:"notes,omitempty"`
 	// The pools that take their release from this one.
 	LinkedPools   []string `protobuf:"bytes,20,rep,name=linked_pools,json=linkedPools,proto3" json:"linked_pools,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2187,6 +2190,13 @@ func (x *PoolChange) GetGeneration() int64 {
 func (x *PoolChange) GetCertificateHosts() []string {
 	if x != nil {
 		return x.CertificateHosts
+	}
+	return nil
+}
+
+func (x *PoolChange) GetNotes() []string {
+	if x != nil {
+		return x.Notes
 	}
 	return nil
 }
@@ -3694,7 +3704,7 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\bsettings\x18\x02 \x01(\v2\x1a.doproxy.v1.SettingsChangeH\x00R\bsettings\x12#\n" +
 	"\rprevious_etag\x18\x03 \x01(\tR\fpreviousEtag\x12\x1c\n" +
 	"\toperation\x18\x04 \x01(\tR\toperationB\b\n" +
-	"\x06object\"\xb4\x02\n" +
+	"\x06object\"\xca\x02\n" +
 	"\n" +
 	"PoolChange\x12$\n" +
 	"\x04pool\x18\x01 \x01(\v2\x10.doproxy.v1.PoolR\x04pool\x12\x18\n" +
@@ -3704,7 +3714,8 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\x05 \x01(\x03R\n" +
 	"generation\x12+\n" +
-	"\x11certificate_hosts\x18\x06 \x03(\tR\x10certificateHosts\x124\n" +
+	"\x11certificate_hosts\x18\x06 \x03(\tR\x10certificateHosts\x12\x14\n" +
+	"\x05notes\x18\a \x03(\tR\x05notes\x124\n" +
 	"\flinked_pools\x18\x14 \x03(\tB\x11\xfaA\x0e\n" +
 	"\fdoproxy/PoolR\vlinkedPools\"\xa2\x01\n" +
 	"\x0eSettingsChange\x120\n" +

@@ -237,8 +237,8 @@ func (s *Service) decideApply(ctx context.Context, st *inventory.State, a applyR
 		if p == nil && !a.pools[i].HasDesired() {
 			response.Pool.Warnings = append(response.Pool.Warnings, warning.ForNewPool(next)...)
 		}
-		if w := a.pools[i]; w.Deploy == nil && next.Template.Source() == "" {
-			response.Pool.Warnings = append(response.Pool.Warnings, warning.ForAppliedImage(st, w.Spec.Template.Container, p, next)...)
+		if err := s.warnOfFile(ctx, st, a.pools[i], next, plan.pools, response); err != nil {
+			return d, err
 		}
 		response.Pool.Warnings = append(response.Pool.Warnings, warning.ForRecovery(st, p, next, a.pools[i].IsRestore())...)
 		if !dryRun && a.pools[i].Deploy == nil { // a restore is previewed before the cluster has the backup's key

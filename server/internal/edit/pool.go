@@ -264,6 +264,7 @@ func (e *Editor) newPool(ctx context.Context, st *inventory.State, w *PoolReques
 		release.DistrustRestored(nil, next, next.Created)
 	}
 	next.FirstRelease = release.BeginFirst(st, release.Intent{Kind: w.Kind, Pool: next, SkipsGuard: w.SkipsGuard})
+	next.SetBy = releaser.SetByAfter(ctx, nil, next)
 	w.Result.AddTo(next)
 	guard, taken, err := e.ReadOrdinals(ctx, spec.HostnamePrefix)
 	if err != nil {

@@ -197,6 +197,7 @@ func (r *Releaser) Begin(ctx context.Context, st *inventory.State, in release.In
 		return release.Writes{}, err
 	}
 
+	w.Pool.SetBy = SetByAfter(ctx, current, w.Pool)
 	r.Store.PutPool(tx, current, w.Pool) // it only guards a pool that is unchanged
 	others := w
 	others.Pool = nil

@@ -60,6 +60,27 @@ func (r *Releaser) screenFile(ctx context.Context, st *inventory.State, p *inven
 	return nil
 }
 
+// FindWithdrawnSecrets returns the sorted names of the secrets in another pool's file whose values p has replaced or deleted. c may be nil.
+func (r *Releaser) FindWithdrawnSecrets(ctx context.Context, st *inventory.State, p *inventory.Pool, c *inventory.Container) (
+	[]string, error,
+) {
+	if source := st.Pools.Get(p.Template.Source()); source != nil { // it has the records of a linked pool's secrets
+		p = source
+	}
+	p, err := r.withHashedRecords(ctx, st, p)
+	if err != nil {
+		return nil, err
+	}
+	hashes, err := r.hashChanged(ctx, st, p.Name, c, p.Template.Container)
+	if err != nil {
+		return nil, err
+	}
+
+	spec := inventory.PoolSpec{Template: inventory.Template{Container: c}}
+	isWithdrawn := func(c withdrawn.Credential) bool { return c.IsSecret() && c.IsRecorded }
+	return withdrawn.Returning(st, p, &spec, hashes).Where(isWithdrawn).Names(), nil
+}
+
 // ignore removes a secret or the registry's credentials from a request.
 func (res *Result) ignore(w *Request, stale withdrawn.Credential) {
 	c := new(*w.Spec.Template.Container)

@@ -3,19 +3,21 @@ package warning
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/doproxy/doproxy/internal/model/conflict"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
-	"github.com/doproxy/doproxy/server/internal/forecast"
 )
 
 // ForPoolChange returns all warnings for the response to a change of a pool. before is nil for a new pool, and settings are those
 // after the change.
 func ForPoolChange(st *inventory.State, settings *inventory.Settings, before, next *inventory.Pool) []*pb.PoolWarning {
+	now := time.Now()
 	return slices.Concat(ForPool(st, next), changedUnits(st, before, next), changedLimit(st, before, next), poolLosses(before, next),
 		skippedHosts(st, settings, before, next), unusedFirewall(settings, next), unreachableRegions(st, next),
-		missingSSHKey(settings, before, next), ForScaleToZero(st, before, next), failedBefore(st, before, next), maxBelowLoad(st, before, next))
+		missingSSHKey(settings, before, next), ForScaleToZero(st, before, next), failedBefore(st, before, next),
+		lowerMax(st, before, next, now), endedOverride(before, next, now))
 }
 
 // unreachableRegions warns of the pool's regions that no load balancer has a route to.
@@ -48,19 +50,6 @@ func failedBefore(st *inventory.State, before, next *inventory.Pool) []*pb.PoolW
 		return nil
 	}
 	return []*pb.PoolWarning{{Field: "template", Message: "this release " + outcome + ". See `doproxy rollout history " + next.Name + "`"}}
-}
-
-// maxBelowLoad warns when a lower max leaves an autoscaled pool with fewer droplets than its load needs.
-func maxBelowLoad(st *inventory.State, before, next *inventory.Pool) []*pb.PoolWarning {
-	if before == nil || next.Max >= before.Max {
-		return nil
-	}
-	d := forecast.Scaling(st, next)
-	if d == nil || d.Wanted <= next.Max {
-		return nil
-	}
-	return []*pb.PoolWarning{{Field: "max", Disruptive: true, Message: fmt.Sprintf("the current load needs %d droplets, but max is %d: "+
-		"the pool may be overloaded", d.Wanted, next.Max)}}
 }
 
 // poolLosses names the consequence of what a change takes from a pool, possibly only by omitting a key.

@@ -1,0 +1,46 @@
+package clusterservice
+
+import (
+	"context"
+
+	"github.com/doproxy/doproxy/inventory"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/auth"
+	"github.com/doproxy/doproxy/server/internal/edit"
+	"github.com/doproxy/doproxy/server/internal/view"
+	"github.com/doproxy/doproxy/server/internal/warning"
+)
+
+// warnOfFile adds the warnings and notes that only a whole pool gets, not a deploy: what it undoes, and what has no effect. planned
+// are all pools of the transaction.
+func (s *Service) warnOfFile(ctx context.Context, st *inventory.State, w *edit.PoolRequest, next *inventory.Pool,
+	planned []*inventory.Pool, response *pb.PoolChange,
+) error {
+	if w.Deploy != nil {
+		return nil
+	}
+	before, caller := st.Pools.Get(next.Name), auth.FromContext(ctx).Name
+	add := func(found []*pb.PoolWarning) { response.Pool.Warnings = append(response.Pool.Warnings, found...) }
+
+	if next.Template.Source() == "" {
+		add(warning.ForAppliedImage(st, caller, w.Spec.Template.Container, before, next))
+		response.Notes = warning.NoteKeptImage(w.Spec.Template.Container, before, next)
+	}
+	add(warning.ForEndedMaintenance(caller, before, next))
+	add(warning.ForOverriddenEnv(next))
+	if !w.HasDesired() {
+		add(warning.ForLowerMin(before, next, func() inventory.MicroDollars { return view.SteadyCost(st, next) }))
+	}
+	if before != nil {
+		return nil
+	}
+
+	for _, predecessor := range warning.FindPredecessors(st, next, planned) {
+		withdrawn, err := s.Editor.FindWithdrawnSecrets(ctx, st, predecessor, w.Spec.Template.Container)
+		if err != nil {
+			return err
+		}
+		add(warning.ForSuccessor(predecessor, next, withdrawn))
+	}
+	return nil
+}
