@@ -7183,7 +7183,8 @@ type Forecast struct {
 	Drains []string `protobuf:"bytes,2,rep,name=drains,proto3" json:"drains,omitempty"`
 	// The droplets that would be deleted.
 	Deletes []string `protobuf:"bytes,3,rep,name=deletes,proto3" json:"deletes,omitempty"`
-	// Current hourly cost of all droplets, in millionths of a US dollar.
+	// Hourly cost of all droplets without this change, once earlier changes complete, in millionths
+	// of a US dollar.
 	CostHourlyBeforeMicros int64 `protobuf:"varint,4,opt,name=cost_hourly_before_micros,json=costHourlyBeforeMicros,proto3" json:"cost_hourly_before_micros,omitempty"`
 	// Hourly cost after the change completes, in the same unit.
 	CostHourlyAfterMicros int64 `protobuf:"varint,5,opt,name=cost_hourly_after_micros,json=costHourlyAfterMicros,proto3" json:"cost_hourly_after_micros,omitempty"`

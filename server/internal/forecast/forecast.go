@@ -25,7 +25,7 @@ type Forecaster struct {
 // Combined returns one forecast for all the pools that a transaction changes.
 func (f *Forecaster) Combined(st *inventory.State, tx *inventory.Txn, changed ...*inventory.Pool) *pb.Forecast {
 	after := f.afterChange(st, tx)
-	p := fleet.Predict(time.Now().UTC(), st, after)
+	p := predictChange(st, after)
 	m := forecastOf(&p, changed...)
 	m.CostHourlyBeforeMicros, m.CostHourlyAfterMicros = int64(p.CostBefore), int64(p.CostAfter)
 	if len(changed) == 1 {
@@ -40,7 +40,7 @@ func (f *Forecaster) PerPool(st *inventory.State, tx *inventory.Txn, changed []*
 		return nil
 	}
 	after := f.afterChange(st, tx)
-	p := fleet.Predict(time.Now().UTC(), st, after)
+	p := predictChange(st, after)
 	cost := p.CostAfter // without what these pools change
 	for _, next := range changed {
 		cost -= p.PoolCosts[next.Name]
@@ -50,11 +50,26 @@ func (f *Forecaster) PerPool(st *inventory.State, tx *inventory.Txn, changed []*
 		m := forecastOf(&p, next)
 		cost += p.PoolCosts[next.Name]
 		m.CostHourlyBeforeMicros, m.CostHourlyAfterMicros = int64(before), int64(cost)
-		before = cost
 		addPoolForecast(m, &p, st, after, next)
+		cost = inventory.MicroDollars(m.CostHourlyAfterMicros) // with the pool's rollout
+		before = cost
 		all = append(all, m)
 	}
 	return all
+}
+
+// predictChange returns a prediction whose costs are compared with where the cluster is heading without the change. Droplets that are
+// already leaving, kept for a rollback or yet to be created then count on both sides, or on neither.
+func predictChange(st, after *inventory.State) fleet.Prediction {
+	now := time.Now().UTC()
+	p := fleet.Predict(now, st, after)
+	unchanged := fleet.Predict(now, st, st)
+
+	p.CostBefore = unchanged.CostAfter
+	for pool, cost := range unchanged.PoolCosts {
+		p.PoolCosts[pool] -= cost
+	}
+	return p
 }
 
 // afterChange returns the state after a transaction.
