@@ -1098,8 +1098,7 @@ type GetStatusResponse struct {
 	Unreadable []*UnreadableRecord `protobuf:"bytes,10,rep,name=unreadable,proto3" json:"unreadable,omitempty"`
 	// The node that handled the request: "nodes/{node}".
 	Node string `protobuf:"bytes,11,opt,name=node,proto3" json:"node,omitempty"`
-	// Hourly cost of all droplets without this change, once earlier changes complete, in millionths
-	// of a US dollar.
+	// Current hourly cost of all droplets, in millionths of a US dollar.
 	CostHourlyMicros int64 `protobuf:"varint,12,opt,name=cost_hourly_micros,json=costHourlyMicros,proto3" json:"cost_hourly_micros,omitempty"`
 	// Why the leader's last call to DigitalOcean failed; empty if it did not.
 	CloudError string `protobuf:"bytes,13,opt,name=cloud_error,json=cloudError,proto3" json:"cloud_error,omitempty"`
