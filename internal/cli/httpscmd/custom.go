@@ -7,10 +7,12 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/internal/cli/clierr"
 	"github.com/doproxy/doproxy/internal/cli/command"
@@ -29,11 +31,14 @@ func httpsAddCommand(c *session.CLI) *cobra.Command {
 		Use: "add FILE", Short: "Add or replace your own TLS certificate",
 		Long: `Store a PEM certificate chain and its key in the cluster, and wait until all nodes
 serve it. It replaces the certificates of all its names, and is never renewed
-automatically. For certificates from Let's Encrypt, see doproxy help tls.`,
+automatically. In a terminal, it asks before a wildcard replaces the automatic
+certificates of other hosts. For certificates from Let's Encrypt, see
+doproxy help tls.`,
 		Example: "  doproxy https add origin.pem --key-file origin.key\n  doproxy https add chain-and-key.pem --dry-run",
 	}
-	var dryRun bool
+	var yes, dryRun bool
 	keyFile := cmd.Flags().String("key-file", "", "PEM `file` with the private key, unless FILE contains it")
+	command.YesFlag(cmd, &yes)
 	command.DryRunFlag(cmd, &dryRun, "check the certificate")
 	shouldWait := command.WaitFlags(cmd)
 	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
@@ -42,19 +47,13 @@ automatically. For certificates from Let's Encrypt, see doproxy help tls.`,
 				"for an automatic certificate, add the name to a pool's backend.hosts and enable ingress.https: see `doproxy help tls`")
 		}
 		chain, key, err := readPair(args[0], *keyFile)
-		if err == nil && !dryRun {
-			err = confirmKeyType(s, chain)
-		}
 		if err != nil {
 			return err
 		}
-		res, err := s.AddCustomCertificate(s.Ctx,
-			&doproxyv1.AddCustomCertificateRequest{Chain: chain, PrivateKey: cmp.Or(key, chain), ValidateOnly: dryRun})
+		req := &doproxyv1.AddCustomCertificateRequest{Chain: chain, PrivateKey: cmp.Or(key, chain), ValidateOnly: dryRun}
+		res, err := addCertificate(s, req, yes)
 		if err != nil {
 			return err
-		}
-		for _, warning := range res.GetWarnings() {
-			s.Warnf("%s", output.Sanitize(warning))
 		}
 		if res.GetHttpsEnabled() {
 			s.Noticef("this turns on HTTPS: if your file has an ingress section, add `https: {custom_only: true}` to it")
@@ -80,12 +79,53 @@ func readPair(file, keyFile string) (chain, key string, err error) {
 	return chain, key, err
 }
 
-// confirmKeyType asks in a terminal before a certificate is served that many browsers reject. A script gets only the server's warning,
-// because released versions accept such a certificate.
-func confirmKeyType(s *session.Session, chain string) error {
-	if s.Format == "json" || !s.Options.Interactive(s.In) {
-		return nil
+// addCertificate sends the request and prints each warning once. Only a terminal is asked for confirmation. A script gets just the
+// warnings, because released versions accept its request.
+func addCertificate(s *session.Session, req *doproxyv1.AddCustomCertificateRequest, yes bool) (
+	res *doproxyv1.AddCustomCertificateResponse, err error,
+) {
+	var printed []string
+	canAsk := s.Format != "json" && s.Options.Interactive(s.In)
+	if canAsk && !yes && !req.GetValidateOnly() {
+		if err := confirmKeyType(s, req.GetChain()); err != nil {
+			return nil, err
+		}
+		if printed, err = confirmReplacement(s, req); err != nil {
+			return nil, err
+		}
 	}
+
+	if res, err = s.AddCustomCertificate(s.Ctx, req); err != nil {
+		return nil, err
+	}
+	for _, warning := range res.GetWarnings() {
+		if !slices.Contains(printed, warning) {
+			s.Warnf("%s", output.Sanitize(warning))
+		}
+	}
+	return res, nil
+}
+
+// confirmReplacement asks before other hosts lose their automatic certificates, and returns the warnings that it has printed. An older
+// server names no such hosts.
+func confirmReplacement(s *session.Session, req *doproxyv1.AddCustomCertificateRequest) (printed []string, err error) {
+	dryRun := proto.CloneOf(req)
+	dryRun.ValidateOnly = true
+	plan, err := s.AddCustomCertificate(s.Ctx, dryRun)
+	if err != nil || len(plan.GetReplacedAutomaticHosts()) == 0 {
+		return nil, err
+	}
+
+	for _, warning := range plan.GetWarnings() {
+		s.Warnf("%s", output.Sanitize(warning))
+	}
+	s.Noticef("to keep a host's automatic certificate, first list all hosts that need one in ingress.https.names")
+	question := "Replace the automatic certificate of " + hostList(plan.GetReplacedAutomaticHosts()) + "?"
+	return plan.GetWarnings(), s.Confirm(question, "confirm it with --yes")
+}
+
+// confirmKeyType asks before a certificate is served that many browsers reject.
+func confirmKeyType(s *session.Session, chain string) error {
 	if members := certchain.Parse(chain); len(members) == 0 || !certchain.IsP521(members[0]) {
 		return nil
 	}

@@ -41,6 +41,20 @@ func Changes(before, after *Table) (all []Change) {
 	return all
 }
 
+// ReplacedByWildcard returns the hosts that lose a valid automatic certificate to a custom one that does not name them, sorted.
+func ReplacedByWildcard(before, after *Table) (hosts []string) {
+	for _, host := range after.hosts() {
+		was := before.Of(host)
+		next := after.Of(host).Planned
+		hasAutomatic := was.IsValid && was.Current.Kind == Automatic
+		getsWildcard := next.Kind == Custom && next.Name != host
+		if hasAutomatic && getsWildcard && next != was.Planned {
+			hosts = append(hosts, host)
+		}
+	}
+	return hosts
+}
+
 // changesPlan reports whether a host ends up with another certificate than it has, or was going to get.
 func changesPlan(was, is Certificate) bool {
 	if was.Planned == is.Planned {

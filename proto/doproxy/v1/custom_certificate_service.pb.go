@@ -100,9 +100,12 @@ type AddCustomCertificateResponse struct {
 	// whose certificate it replaces.
 	Warnings []string `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// The operation to watch with WatchOperation. Empty for a dry run.
-	Operation     string `protobuf:"bytes,5,opt,name=operation,proto3" json:"operation,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Operation string `protobuf:"bytes,5,opt,name=operation,proto3" json:"operation,omitempty"`
+	// The hosts that lose their automatic certificate to one of its wildcards, sorted. The CLI asks
+	// for confirmation if there are any.
+	ReplacedAutomaticHosts []string `protobuf:"bytes,6,rep,name=replaced_automatic_hosts,json=replacedAutomaticHosts,proto3" json:"replaced_automatic_hosts,omitempty"`
+	unknownFields          protoimpl.UnknownFields
+	sizeCache              protoimpl.SizeCache
 }
 
 func (x *AddCustomCertificateResponse) Reset() {
@@ -168,6 +171,13 @@ func (x *AddCustomCertificateResponse) GetOperation() string {
 		return x.Operation
 	}
 	return ""
+}
+
+func (x *AddCustomCertificateResponse) GetReplacedAutomaticHosts() []string {
+	if x != nil {
+		return x.ReplacedAutomaticHosts
+	}
+	return nil
 }
 
 // The request of RemoveCustomCertificate.
@@ -308,14 +318,15 @@ const file_doproxy_v1_custom_certificate_service_proto_rawDesc = "" +
 	"\x05chain\x18\x01 \x01(\tB\x03\xe0A\x02R\x05chain\x12$\n" +
 	"\vprivate_key\x18\x02 \x01(\tB\x03\xe0A\x02R\n" +
 	"privateKey\x12(\n" +
-	"\rvalidate_only\x18\x03 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"\xd0\x01\n" +
+	"\rvalidate_only\x18\x03 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"\x8a\x02\n" +
 	"\x1cAddCustomCertificateResponse\x12\x14\n" +
 	"\x05hosts\x18\x01 \x03(\tR\x05hosts\x12;\n" +
 	"\vexpire_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"expireTime\x12#\n" +
 	"\rhttps_enabled\x18\x03 \x01(\bR\fhttpsEnabled\x12\x1a\n" +
 	"\bwarnings\x18\x04 \x03(\tR\bwarnings\x12\x1c\n" +
-	"\toperation\x18\x05 \x01(\tR\toperation\"c\n" +
+	"\toperation\x18\x05 \x01(\tR\toperation\x128\n" +
+	"\x18replaced_automatic_hosts\x18\x06 \x03(\tR\x16replacedAutomaticHosts\"c\n" +
 	"\x1eRemoveCustomCertificateRequest\x12\x17\n" +
 	"\x04host\x18\x01 \x01(\tB\x03\xe0A\x02R\x04host\x12(\n" +
 	"\rvalidate_only\x18\x02 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"\x90\x01\n" +

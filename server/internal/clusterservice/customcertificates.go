@@ -58,6 +58,7 @@ func (s *CustomCertificates) AddCustomCertificate(ctx context.Context, req *pb.A
 		d.Operation = txn.Awaiting(change.ForCertificates(c.names...)...)
 		d.Result = &pb.AddCustomCertificateResponse{Hosts: c.names, ExpireTime: api.Timestamp(c.leaf.NotAfter)}
 		d.Result.Warnings = slices.Concat(c.warnings, c.replacements(st), warning.ForCertificates(st, &after, now))
+		d.Result.ReplacedAutomaticHosts = hostcert.ReplacedByWildcard(hostcert.New(st, now), hostcert.New(&after, now))
 		d.Result.HttpsEnabled, err = s.enableHTTPS(st, &d.Txn)
 		return d, err
 	})
