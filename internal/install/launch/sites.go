@@ -14,7 +14,7 @@ func (out *outcome) addSites(s *pb.GetStatusResponse, reserved netip.Addr) {
 		return
 	}
 	if reserved.IsValid() { // it comes first, because it is the one that has responded
-		s.ReservedIps = []*pb.ReservedIp{{Address: reserved.String()}}
+		view.SetEntryAddress(s, reserved.String())
 	}
 	out.Sites = view.Sites(s)
 	out.Records = view.RequiredRecords(s)

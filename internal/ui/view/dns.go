@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/doproxy/doproxy/internal/model/lists"
+	"github.com/doproxy/doproxy/internal/model/siteurl"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -21,10 +22,10 @@ type Record struct {
 func RequiredRecords(s *pb.GetStatusResponse) (all []Record) {
 	var names []string
 	for _, p := range s.GetPools() {
-		names = append(names, claimedNames(p.GetBackend())...)
+		names = append(names, siteurl.ClaimedNames(p.GetBackend())...)
 	}
 	targets := recordTargets(s)
-	for _, name := range unmanagedNames(s, append(names, unroutedNames(s)...)) {
+	for _, name := range unmanagedNames(s, append(names, siteurl.UnroutedNames(s)...)) {
 		for _, r := range targets {
 			all = append(all, Record{name, r.Type, r.Value})
 		}
@@ -37,11 +38,11 @@ func MissingRecordNotes(p *pb.Pool, s *pb.GetStatusResponse) []string {
 	if !strings.HasPrefix(PoolURL(p, s), "http") {
 		return nil
 	}
-	own := claimedNames(p.GetBackend())
-	if host, _ := firstRoute(p.GetBackend()); host == "" {
-		own = append(own, unroutedNames(s)...)
+	own := siteurl.ClaimedNames(p.GetBackend())
+	if host, _ := siteurl.FirstRoute(p.GetBackend()); host == "" {
+		own = append(own, siteurl.UnroutedNames(s)...)
 	}
-	isForeign := func(name string) bool { return !coversHost(own, name) }
+	isForeign := func(name string) bool { return !siteurl.CoversHost(own, name) }
 	return recordNotes(s, slices.DeleteFunc(slices.Clone(s.GetNamesAwaitingDns()), isForeign))
 }
 
@@ -81,7 +82,7 @@ func needsRecord(s *pb.GetStatusResponse, host string) bool {
 	if _, err := netip.ParseAddr(strings.Trim(host, "[]")); host == "" || err == nil {
 		return false
 	}
-	return !coversHost(managedNames(s), host)
+	return !siteurl.CoversHost(managedNames(s), host)
 }
 
 func managedNames(s *pb.GetStatusResponse) []string { return slices.Sorted(maps.Keys(ttls(s))) }
@@ -91,7 +92,7 @@ func recordTargets(s *pb.GetStatusResponse) []Record {
 	if ips := ReservedIPs(s); len(ips) > 0 {
 		return addressRecords(lists.Map(ips, (*pb.ReservedIp).GetAddress))
 	}
-	if name := firstName(managedNames(s)); name != "" && !strings.HasPrefix(name, "*") {
+	if name := siteurl.FirstName(managedNames(s)); name != "" && !strings.HasPrefix(name, "*") {
 		return []Record{{Type: "CNAME", Value: name}}
 	}
 	return addressRecords(lists.Map(s.GetNodes(), (*pb.Node).GetPublicIpv4))

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/doproxy/doproxy/internal/model/lists"
+	"github.com/doproxy/doproxy/internal/model/siteurl"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -59,7 +60,7 @@ func urlFacts(s *pb.GetStatusResponse) []Fact {
 	}
 	switch sites := Sites(s); len(sites) {
 	case 0:
-		return []Fact{{"URL", siteURL(s, "", "")}}
+		return []Fact{{"URL", siteurl.Join(s, "http", "", "")}}
 	case 1:
 		return []Fact{{"URL", sites[0].URL}}
 	default:

@@ -51,3 +51,31 @@ func TestWorkersAloneHaveNoURL(t *testing.T) {
 		t.Errorf("got %v, want no URL", got)
 	}
 }
+
+func TestPoolURLIsTheServers(t *testing.T) {
+	pool := func(host string, url *string) *pb.Pool {
+		return &pb.Pool{Name: "pools/web", Backend: &pb.Backend{Hosts: []string{host}}, Url: url}
+	}
+	for name, test := range map[string]struct {
+		listed *pb.Pool
+		want   string
+	}{
+		"sent":          {pool("a.test", new("http://a.test/")), "http://a.test/"},
+		"older server":  {pool("a.test", nil), "https://a.test/"},
+		"another route": {pool("b.test", new("http://b.test/")), "https://a.test/"},
+	} {
+		s := &pb.GetStatusResponse{Pools: []*pb.Pool{test.listed}, Settings: &pb.Settings{Ingress: &pb.Ingress{Https: &pb.Https{}}}}
+		if got := PoolURL(pool("a.test", nil), s); got != test.want {
+			t.Errorf("%s: got %q, want %q", name, got, test.want)
+		}
+	}
+}
+
+func TestEntryAddressReplacesTheServers(t *testing.T) {
+	p := &pb.Pool{Name: "pools/web", Url: new("http://192.0.2.1/")}
+	s := &pb.GetStatusResponse{Pools: []*pb.Pool{p}, Nodes: []*pb.Node{{PublicIpv4: "192.0.2.1"}}}
+	SetEntryAddress(s, "203.0.113.10")
+	if got, want := PoolURL(p, s), "http://203.0.113.10/"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

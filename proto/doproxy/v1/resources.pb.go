@@ -339,7 +339,11 @@ type Pool struct {
 	// leaving and surge droplets. Unset by older versions.
 	SteadyCostHourlyMicros *int64 `protobuf:"varint,90,opt,name=steady_cost_hourly_micros,json=steadyCostHourlyMicros,proto3,oneof" json:"steady_cost_hourly_micros,omitempty"`
 	// The cluster's problems that affect this pool. Set by GetPool and ListPools.
-	Diagnosis     *Diagnosis `protobuf:"bytes,91,opt,name=diagnosis,proto3,oneof" json:"diagnosis,omitempty"`
+	Diagnosis *Diagnosis `protobuf:"bytes,91,opt,name=diagnosis,proto3,oneof" json:"diagnosis,omitempty"`
+	// Where clients reach the pool. The scheme is https if its host has or gets a certificate. Empty
+	// if it takes no requests of its own, or the address is unknown. Set only by GetStatus, and unset
+	// by older versions.
+	Url           *string `protobuf:"bytes,97,opt,name=url,proto3,oneof" json:"url,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -687,6 +691,13 @@ func (x *Pool) GetDiagnosis() *Diagnosis {
 		return x.Diagnosis
 	}
 	return nil
+}
+
+func (x *Pool) GetUrl() string {
+	if x != nil && x.Url != nil {
+		return *x.Url
+	}
+	return ""
 }
 
 // Selects existing servers, which doproxy never creates, changes or deletes.
@@ -7535,7 +7546,7 @@ var File_doproxy_v1_resources_proto protoreflect.FileDescriptor
 const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\n" +
 	"\x1adoproxy/v1/resources.proto\x12\n" +
-	"doproxy.v1\x1a\x1cdoproxy/v1/autoscaling.proto\x1a\x18doproxy/v1/rollout.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x19google/api/resource.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x93\x13\n" +
+	"doproxy.v1\x1a\x1cdoproxy/v1/autoscaling.proto\x1a\x18doproxy/v1/rollout.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x19google/api/resource.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xb7\x13\n" +
 	"\x04Pool\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\bR\x04name\x12/\n" +
 	"\x0fhostname_prefix\x18\x02 \x01(\tB\x06\xe0A\x01\xe0A\x05R\x0ehostnamePrefix\x12\"\n" +
@@ -7586,7 +7597,8 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x10kept_expire_time\x18Q \x01(\v2\x1a.google.protobuf.TimestampB\x03\xe0A\x03R\x0ekeptExpireTime\x12&\n" +
 	"\toperation\x18R \x01(\tB\x03\xe0A\x03H\x01R\toperation\x88\x01\x01\x12C\n" +
 	"\x19steady_cost_hourly_micros\x18Z \x01(\x03B\x03\xe0A\x03H\x02R\x16steadyCostHourlyMicros\x88\x01\x01\x12=\n" +
-	"\tdiagnosis\x18[ \x01(\v2\x15.doproxy.v1.DiagnosisB\x03\xe0A\x03H\x03R\tdiagnosis\x88\x01\x01:,\xeaA)\n" +
+	"\tdiagnosis\x18[ \x01(\v2\x15.doproxy.v1.DiagnosisB\x03\xe0A\x03H\x03R\tdiagnosis\x88\x01\x01\x12\x1a\n" +
+	"\x03url\x18a \x01(\tB\x03\xe0A\x03H\x04R\x03url\x88\x01\x01:,\xeaA)\n" +
 	"\fdoproxy/Pool\x12\fpools/{pool}*\x05pools2\x04poolB\n" +
 	"\n" +
 	"\b_desiredB\f\n" +
@@ -7594,7 +7606,8 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"_operationB\x1c\n" +
 	"\x1a_steady_cost_hourly_microsB\f\n" +
 	"\n" +
-	"_diagnosis\"G\n" +
+	"_diagnosisB\x06\n" +
+	"\x04_url\"G\n" +
 	"\vPoolMembers\x12\x15\n" +
 	"\x03tag\x18\x01 \x01(\tB\x03\xe0A\x01R\x03tag\x12!\n" +
 	"\taddresses\x18\x02 \x03(\tB\x03\xe0A\x01R\taddresses\"\xef\x01\n" +

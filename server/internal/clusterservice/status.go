@@ -63,6 +63,7 @@ func (s *Service) GetStatus(ctx context.Context, req *pb.GetStatusRequest) (*pb.
 		resp.Conditions = append(resp.Conditions, api.ConditionsToProto(running.Compare(st, p).Conditions())...)
 		resp.InventoryRevision = max(resp.InventoryRevision, int64(p.Mod))
 	}
+	view.SetPoolURLs(resp, st, now)
 	resp.CostHourlyMicros = int64(api.Cost(st))
 	resp.SteadyCostHourlyMicros = new(int64(view.TotalSteadyCost(st)))
 	resp.LoadBalancersCostHourlyMicros = view.LoadBalancersCost(st)
