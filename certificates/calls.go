@@ -27,6 +27,8 @@ func (c *controller) call(q Call) control.Call {
 		return c.locateCall(q)
 	case stepProbe:
 		return c.probeCall(q)
+	case stepResolve:
+		return c.resolveCall(q)
 	}
 	state, keys, now := c.state, c.keys, time.Time{}
 	switches := c.facts.switches

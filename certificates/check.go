@@ -72,6 +72,10 @@ func (f *Facts) checkAgain() {
 	for _, r := range f.registered {
 		r.checked = time.Time{}
 	}
+	for host, l := range f.lookups {
+		l.due = time.Time{}
+		f.lookups[host] = l
+	}
 }
 
 // verifyTime is how long a verify waits for the checks. With many names, later ones become conditions after it.
@@ -98,7 +102,10 @@ func (f *Facts) observeVerify(s *inventory.State, now time.Time) {
 
 // answerVerify returns the id of the last verify whose checks are done.
 func (f *Facts) answerVerify(plan *control.Plan, calls []Call, now time.Time) string {
-	isChecking := slices.ContainsFunc(calls, func(c Call) bool { return c.Step == StepLocate || c.Step == StepRegister })
+	isChecking := slices.ContainsFunc(calls, func(c Call) bool {
+		return c.Step == StepLocate || c.Step == StepRegister || c.Step == stepResolve
+	})
+	isChecking = isChecking || f.countRunningLookups() > 0
 	for _, n := range f.names {
 		isChecking = isChecking || n.isChecking()
 	}

@@ -96,6 +96,7 @@ func (c *controller) plan(v control.View) control.Plan {
 	c.facts.observeDirectory(v.State, c.Directory)
 	c.facts.observeKeys(v.State, c.keys, v.Now)
 	c.facts.observeFallbacks(v.State, v.Now)
+	c.facts.forgetLookups(v.Now)
 	c.facts.observeVerify(v.State, v.Now)
 	account := v.State.ACMEAccount
 	d := c.decide(Input{

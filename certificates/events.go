@@ -22,6 +22,7 @@ const (
 	EventNotServed            = condition.HTTPSNotServed
 	EventSelfSigned           = condition.HTTPSSelfSigned
 	EventUncovered            = condition.HTTPSUncovered
+	EventOriginExposed        = condition.HTTPSOriginExposed
 	EventNoSettings           = condition.HTTPSNoSettings
 	EventAccountReplaced      = condition.HTTPSAccountReplaced
 	EventRevoked              = condition.HTTPSRevoked

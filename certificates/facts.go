@@ -46,6 +46,8 @@ type Facts struct {
 	switches                  int
 
 	names map[string]*nameFacts
+	// lookups are those of the hosts that have a CDN's origin certificate.
+	lookups map[string]lookup
 	// held are directories to which no new order is sent before a time, because of their limits or because they do not answer.
 	held map[string]*hold
 
@@ -152,7 +154,10 @@ type answer struct {
 
 // NewFacts returns those of a term that begins at a time.
 func NewFacts(began time.Time) *Facts {
-	return &Facts{Term: began, registered: map[string]*registration{}, names: map[string]*nameFacts{}, held: map[string]*hold{}}
+	return &Facts{
+		Term: began, registered: map[string]*registration{}, names: map[string]*nameFacts{}, held: map[string]*hold{},
+		lookups: map[string]lookup{},
+	}
 }
 
 // Observe prepares the facts for a plan on a state.

@@ -95,6 +95,11 @@ func (n Network) Locate(ctx context.Context, q Question) error {
 	return err
 }
 
+// Resolve returns the addresses of a name. It sends nothing to them.
+func (n Network) Resolve(ctx context.Context, name string) ([]netip.Addr, error) {
+	return n.resolver(n.NameServer).LookupNetIP(ctx, "ip", name+".")
+}
+
 // errLookup means that the addresses of a name are unknown.
 var errLookup = errors.New("the DNS lookup failed")
 

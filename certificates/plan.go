@@ -131,6 +131,7 @@ func Plan(in Input) Decision {
 	p.finishChanges()
 	p.reportHolds()
 	p.reportHosts()
+	p.checkOrigins()
 	slices.SortStableFunc(p.out.Conditions, func(a, b inventory.Condition) int { return cmp.Compare(a.Key, b.Key) })
 	return p.out
 }

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"crypto/x509"
 	"encoding/pem"
+	"net/netip"
 	"time"
 
 	"github.com/doproxy/doproxy/certificates"
@@ -17,9 +18,10 @@ const certificateLife = 90 * 24 * time.Hour
 // authority stands in for an authority of certificates and for DNS: every name leads to the load balancers, and gets a certificate that
 // its own key has signed.
 type authority struct {
-	fault  func(step string) error
-	life   func() time.Duration
-	locate func(ctx context.Context, name string) error
+	fault   func(step string) error
+	life    func() time.Duration
+	locate  func(ctx context.Context, name string) error
+	resolve func(name string) ([]netip.Addr, error)
 }
 
 func (ca authority) errorOf(step string) error {
@@ -34,6 +36,13 @@ func (ca authority) Locate(ctx context.Context, q certificates.Question) error {
 		return err
 	}
 	return ca.locate(ctx, q.Name)
+}
+
+func (ca authority) Resolve(_ context.Context, name string) ([]netip.Addr, error) {
+	if ca.resolve == nil {
+		return nil, nil
+	}
+	return ca.resolve(name)
 }
 
 func (authority) AwaitText(context.Context, string, string, string) {}

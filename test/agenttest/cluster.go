@@ -75,6 +75,8 @@ type Options struct {
 	CertificateFault func(step string) error
 	// Locate returns why a name does not resolve to the cluster. Without it, all do.
 	Locate func(ctx context.Context, name string) error
+	// Resolve returns the addresses of a host that has a CDN's origin certificate. Without it, there are none.
+	Resolve func(name string) ([]netip.Addr, error)
 	// CertificateLife returns how long a new certificate lasts, which is then backdated by an hour. Without it that is 90 days.
 	CertificateLife func() time.Duration
 	// Env is the environment of commands.

@@ -176,7 +176,7 @@ func (n *Node) runAgent(ctx context.Context, b Binary, store *inventorytest.Memo
 	if err := errors.Join(apiErr, healthErr, peersErr); err != nil {
 		return err
 	}
-	ca := authority{c.options.CertificateFault, c.options.CertificateLife, c.options.Locate}
+	ca := authority{c.options.CertificateFault, c.options.CertificateLife, c.options.Locate, c.options.Resolve}
 	o := agent.Options{
 		Config: n.config, Version: b.Version, Logger: c.logger.With("node", n.Name),
 		Store: connection{store, &n.held, c.options.StoreLatency > 0}, Registry: c.Registry,

@@ -27,6 +27,7 @@ type own struct {
 	names              []string
 	life               time.Duration
 	isRSA, isUntrusted bool
+	unit               string // the CA's organizational unit
 }
 
 // issue returns a file with the certificate, its CA and its key.
@@ -37,7 +38,11 @@ func (c *cluster) issue(o own) string {
 		issuer = untrustedCA
 	}
 	starts := time.Now().Add(-time.Minute)
-	ca, err := pki.NewCA(&x509.Certificate{Subject: pkix.Name{CommonName: issuer}, NotBefore: starts, NotAfter: starts.AddDate(10, 0, 0)})
+	subject := pkix.Name{CommonName: issuer}
+	if o.unit != "" {
+		subject = pkix.Name{Organization: []string{"CloudFlare, Inc."}, OrganizationalUnit: []string{o.unit}}
+	}
+	ca, err := pki.NewCA(&x509.Certificate{Subject: subject, NotBefore: starts, NotAfter: starts.AddDate(10, 0, 0)})
 	c.must(err)
 
 	var key crypto.Signer

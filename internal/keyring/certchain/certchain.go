@@ -24,6 +24,14 @@ func Parse(text string) (chain []*x509.Certificate) {
 	return chain
 }
 
+// originCAs are the organizational units of Cloudflare's Origin CAs.
+var originCAs = []string{"CloudFlare Origin SSL Certificate Authority", "CloudFlare Origin SSL ECC Certificate Authority"}
+
+// IsOrigin reports whether a certificate is a CDN's origin certificate, which only that CDN trusts.
+func IsOrigin(leaf *x509.Certificate) bool {
+	return slices.ContainsFunc(leaf.Issuer.OrganizationalUnit, func(unit string) bool { return slices.Contains(originCAs, unit) })
+}
+
 // ShorterLivedIssuer returns the intermediate that issued the first certificate if it expires before that one, and otherwise nil. Of
 // several versions, the last to expire counts. A root does not count, because clients use their own copy.
 func ShorterLivedIssuer(chain []*x509.Certificate) (issuer *x509.Certificate) {

@@ -10,6 +10,7 @@ const (
 	HTTPSEnding                inventory.EventType = "https.ending"
 	HTTPSNoSettings            inventory.EventType = "https.no_settings"
 	HTTPSNotServed             inventory.EventType = "https.not_served"
+	HTTPSOriginExposed         inventory.EventType = "https.origin_exposed"
 	HTTPSRefused               inventory.EventType = "https.refused"
 	HTTPSRevocationFailed      inventory.EventType = "https.revocation_failed"
 	HTTPSSelfSigned            inventory.EventType = "https.self_signed"
@@ -73,6 +74,15 @@ var certificateTypes = []Entry{
 		Type: HTTPSNotServed, Kind: Condition, Severity: Warning,
 		Meaning:    "Nodes cannot serve a host's certificate.",
 		Fix:        "See journalctl -u doproxy on the node.",
+		Parameters: []string{ParameterHost},
+		Traits:     FailsVerify,
+		Family:     Certificate,
+		Guide:      Guide{Links: []Link{ToCertificates}},
+	},
+	{
+		Type: HTTPSOriginExposed, Kind: Condition, Severity: Critical,
+		Meaning:    "A host with a CDN's origin certificate resolves directly to the load balancers, so clients get certificate errors.",
+		Fix:        "Proxy its DNS records through the CDN, or replace the certificate with one that browsers trust.",
 		Parameters: []string{ParameterHost},
 		Traits:     FailsVerify,
 		Family:     Certificate,

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/netip"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/doproxy/doproxy/internal/model/lists"
@@ -73,6 +74,19 @@ func (t *Table) Uncovered() (hosts []string) {
 		}
 	}
 	return hosts
+}
+
+// CustomHosts returns the valid custom certificate of each host that needs one: the routed hosts, the listed names, and the
+// certificates' own names except wildcards.
+func (t *Table) CustomHosts() map[string]Source {
+	own := slices.DeleteFunc(t.st.CustomNames(), func(name string) bool { return strings.HasPrefix(name, "*") })
+	all := map[string]Source{}
+	for _, host := range lists.Set(t.hosts(), own) {
+		if c := t.Of(host); c.IsValid && c.Current.Kind == Custom && t.needsCertificate(host) {
+			all[host] = c.Current
+		}
+	}
+	return all
 }
 
 // IsCovered reports whether a host has a valid certificate, or gets one.

@@ -111,6 +111,9 @@ func OfCertificate(st *inventory.State, host string) (all []inventory.Condition)
 		return nil
 	}
 	for _, c := range st.Report.Conditions {
+		if c.Type == condition.HTTPSOriginExposed {
+			continue // it hinders no order, and must not fail the operation that replaces the certificate
+		}
 		if c.Parameters[condition.ParameterHost] == host && strings.HasPrefix(string(c.Type), "https.") {
 			all = append(all, c)
 		}
