@@ -65,17 +65,13 @@ func (d deletion) run() error {
 	}
 
 	subject := "pool " + d.pool
-	mayDeleteDroplets := d.withDroplets || d.canAsk()
-	if mayDeleteDroplets || d.dryRun {
+	if d.mayDeleteDroplets() || d.dryRun {
 		droplets, err := d.removeDroplets()
 		switch {
 		case err != nil:
 			return err
 		case droplets != "" && d.dryRun: // the cluster would reject the deletion, because the droplets still exist
-			if !mayDeleteDroplets {
-				d.s.Warnf("pool %s is not empty, so deleting it without a prompt needs --delete-droplets", d.pool)
-			}
-			return d.show(subject + " and " + droplets)
+			return d.showPlan(subject + " and " + droplets)
 		}
 	}
 
@@ -89,6 +85,16 @@ func (d deletion) run() error {
 	}
 	return d.show(subject)
 }
+
+// showPlan ends the dry run for a pool that has droplets.
+func (d deletion) showPlan(subject string) error {
+	if !d.mayDeleteDroplets() {
+		d.s.Warnf("pool %s is not empty, so deleting it without a prompt needs --delete-droplets", d.pool)
+	}
+	return d.show(subject)
+}
+
+func (d deletion) mayDeleteDroplets() bool { return d.withDroplets || d.canAsk() }
 
 func (d deletion) canAsk() bool {
 	return !d.yes && d.s.Format != "json" && d.s.Options.Interactive(d.s.In)
