@@ -22,6 +22,7 @@ func PoolChanges(meta *inventory.Meta, before, after *inventory.Pool) []*pb.Fiel
 		old, desired = before.PoolSpec, fmt.Sprint(before.Desired)
 	}
 	found := specChanges(withHashes(meta, old), withHashes(meta, after.PoolSpec), before == nil)
+	found = append(found, maintenanceChanges(before, after)...)
 	if after.Members != nil { // doproxy neither names nor counts them
 		return slices.DeleteFunc(found, func(c *pb.FieldChange) bool { return c.Field == "hostname_prefix" })
 	}
@@ -33,6 +34,20 @@ func PoolChanges(meta *inventory.Meta, before, after *inventory.Pool) []*pb.Fiel
 		found = slices.Insert(found, i, &pb.FieldChange{Field: "desired", Before: desired, After: size})
 	}
 	return found
+}
+
+// maintenanceChanges has the beginning or end of a pool's manual maintenance. before is nil for a new pool.
+func maintenanceChanges(before, after *inventory.Pool) []*pb.FieldChange {
+	describe := func(p *inventory.Pool) string {
+		if p == nil || p.ManualMaintenance == nil {
+			return "off"
+		}
+		return p.ManualMaintenance.String()
+	}
+	if describe(before) == describe(after) {
+		return nil
+	}
+	return []*pb.FieldChange{{Field: "manual_maintenance", Before: describe(before), After: describe(after)}}
 }
 
 // specChanges compares two pools' specs. The default of rollout.max_surge depends on the template, so the schema cannot supply it.

@@ -96,6 +96,9 @@ func PoolSummary(meta *inventory.Meta, p *inventory.Pool, droplets []*inventory.
 	m.Etag = etag
 	m.CreateBackoff = backoffToProto(p)
 	m.Pause = PauseToProto(p.Paused)
+	if manual := p.ManualMaintenance; manual != nil {
+		m.ManualMaintenance = &pb.ManualMaintenance{Caller: manual.By, StartTime: Timestamp(manual.Since)}
+	}
 	m.RestoreTime = Timestamp(p.RestoredAt)
 	if p.Rebalance != nil {
 		m.RebalanceTime = Timestamp(p.Rebalance.Since)

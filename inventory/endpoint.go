@@ -139,7 +139,7 @@ func IsServedAlike(a, b Pools) bool {
 		p, q := a.Get(name), b.Get(name)
 		if p == nil || q == nil || !reflect.DeepEqual(&p.PoolSpec, &q.PoolSpec) || !reflect.DeepEqual(p.FormerEndpoints, q.FormerEndpoints) ||
 			!slices.Equal(p.PendingRoutes, q.PendingRoutes) || !reflect.DeepEqual(p.Shift, q.Shift) ||
-			!reflect.DeepEqual(p.MovingOptions, q.MovingOptions) {
+			!reflect.DeepEqual(p.MovingOptions, q.MovingOptions) || p.IsInMaintenance() != q.IsInMaintenance() {
 			return false
 		}
 	}

@@ -108,6 +108,10 @@ type Pool struct {
 	SetBy SetBy `json:"set_by,omitzero"`
 	// Paused holds every change at the cloud for this pool; nil is not.
 	Paused *Pause `json:"paused,omitempty"`
+	// ManualMaintenance is nil unless a command has begun maintenance. It is no part of PoolSpec, so that no file or rollback ends it.
+	ManualMaintenance *ManualMaintenance `json:"manual_maintenance,omitempty"`
+	// MaintenanceEnded is when a command last ended it. An older backup does not begin it again.
+	MaintenanceEnded time.Time `json:"maintenance_ended,omitzero"`
 
 	// FormerEndpoints are those that droplets of the pool's former templates keep until they are replaced, the oldest first.
 	FormerEndpoints []FormerEndpoint `json:"former_endpoints,omitempty"`

@@ -32,5 +32,5 @@ func validatePendingRoutes(routes []PendingRoute) error {
 // AcceptsRequestsEmpty says whether the pool is meant to get requests while no droplet of it serves: it shows its maintenance page, or
 // it has scaled to zero and waits for a request. Routes move to such a pool immediately.
 func (p *Pool) AcceptsRequestsEmpty() bool {
-	return p.Backend.Maintenance != nil && p.Backend.Maintenance.Enabled || p.StartsOnDemand() && p.Desired == 0
+	return p.IsInMaintenance() || p.StartsOnDemand() && p.Desired == 0
 }

@@ -53,7 +53,7 @@ type Prober struct {
 // If the pool has rollout.checks, it requests those instead, one after the other, and its failure is a verdict.ChecksError.
 func (p Prober) Probe(ctx context.Context, state *inventory.State, d *inventory.Droplet) (isKnown bool, failure error) {
 	pool := state.Pools.Get(d.Pool)
-	if pool == nil || pool.Backend.TCPPort != 0 || pool.Backend.Maintenance != nil && pool.Backend.Maintenance.Enabled {
+	if pool == nil || pool.Backend.TCPPort != 0 || pool.IsInMaintenance() {
 		return false, nil
 	}
 	var only inventory.State

@@ -69,6 +69,7 @@ var examples = map[string][]example{
 	"DeletePool":      {{given: (*shop).addMixedPool, request: `{"name": "pools/mixed"}`}},
 	"ScalePool":       {{request: `{"name": "pools/web", "delta": 2}`}},
 	"RebalancePool":   {{given: (*shop).addMixedPool, request: `{"name": "pools/mixed"}`}},
+	"SetMaintenance":  {{request: `{"name": "pools/web", "enabled": true}`}},
 	"SetSizeOverride": {{given: (*shop).autoscale, request: `{"name": "pools/web", "source": "request", "size": 4, "fixed": true}`}},
 	"RunJob":          {{request: `{"pool": "pools/web", "job": "report"}`}},
 	"ShiftTraffic":    {{given: (*shop).addSplit, request: `{"name": "pools/web", "target": "mixed", "weight": 50, "force": true}`}},

@@ -50,6 +50,9 @@ const (
 	Job      Kind = "job"      // the job Subject has completed the run in Names
 	Replace  Kind = "replace"  // the nodes in Names are gone
 	Restart  Kind = "restart"  // the agent of the node Subject, which started at Time, is back
+
+	MaintenanceOn  Kind = "maintenance-on"  // every HAProxy has the pool's manual maintenance
+	MaintenanceOff Kind = "maintenance-off" // no HAProxy has it
 )
 
 // FollowsRollout reports whether the kind is one of those that follow a rollout.

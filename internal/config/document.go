@@ -30,6 +30,7 @@ type Document struct {
 	Backup *Backup
 
 	recoveryData string
+	maintenance  []savedMaintenance
 	nodeSettings string
 	certificates *certificatesFile // nil unless it is a backup with secrets of a cluster with HTTPS
 }
@@ -82,6 +83,7 @@ func parseWithSources(file string, data []byte, w world, sources map[string]pool
 		if f := takeKey[certificatesFile](p, body, certificatesKey); f != nil {
 			out.certificates = f
 		}
+		out.maintenance = append(out.maintenance, takeMaintenance(p, body)...)
 		if text := takeKey[string](p, body, recoveryKey); text != nil {
 			out.recoveryData = *text
 		}

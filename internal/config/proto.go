@@ -23,6 +23,8 @@ type Objects struct {
 	Certificates *pb.RestoreSiteCertificatesRequest
 	// RecoveryData is empty unless the file is a backup with secrets.
 	RecoveryData string
+	// Maintenance has the manual maintenance of a backup's pools, by resource name.
+	Maintenance map[string]*pb.ManualMaintenance
 	// NodeSettings is empty unless the file is an automatic backup.
 	NodeSettings string
 	// NodeAddresses are for FormatBackup, and come back as Backup.Nodes.
@@ -51,6 +53,9 @@ func ParseProto(file string, data []byte) (*Objects, error) {
 	}
 	o := &Objects{Warnings: d.Warnings, Backup: d.Backup, Certificates: d.certificates.request(), RecoveryData: d.recoveryData}
 	o.sources, o.NodeSettings = sources, d.nodeSettings
+	for _, m := range d.maintenance {
+		o.addMaintenance(api.PoolName(m.Pool), m.toProto())
+	}
 	for _, p := range d.Pools {
 		m := api.SpecToProto(p.PoolSpec)
 		if p.DesiredSet {

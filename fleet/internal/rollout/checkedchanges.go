@@ -285,8 +285,7 @@ func withoutMove(s *inventory.State, taker, probed *inventory.Pool) probing.Targ
 // sidesOfBackendChange returns a pool with its new and its previous backend, as they would be after any maintenance. Both have the new TLS
 // and protocol, which HAProxy's health checks judge.
 func sidesOfBackendChange(s *inventory.State, p *inventory.Pool, staged *inventory.StagedBackend) (with, without probing.Target) {
-	changed := *p
-	changed.Backend.Maintenance = nil
+	changed := *p.WithoutMaintenance()
 	previous := changed
 	previous.Backend = staged.FormerBackend(&changed).WithEndpoint(p.Backend.Endpoint())
 	previous.Backend.Port = staged.Former.Port

@@ -71,7 +71,7 @@ func newBackend(p *inventory.Pool, base *Config) Backend {
 		TimeoutServer:   time.Duration(with.Timeout),
 		LogResponses:    p.Rollout != nil && p.Rollout.Canary != nil,
 		RateLimit:       newRateLimit(p.Backend.RateLimit),
-		Maintenance:     newMaintenance(p.Backend.Maintenance, base.File),
+		Maintenance:     newMaintenance(p, base.File),
 		ErrorPage:       newPage(with.ErrorPage, base.File),
 		TLS:             newTLS(p.Backend.TLS, base.File),
 		HTTP2:           with.Protocol == inventory.HTTP2,

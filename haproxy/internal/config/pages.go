@@ -43,12 +43,13 @@ type Maintenance struct {
 	Allow []netip.Prefix `option:"backend.maintenance.allow"`
 }
 
-func newMaintenance(m *inventory.Maintenance, configFile string) Maintenance {
+func newMaintenance(p *inventory.Pool, configFile string) Maintenance {
+	m := p.Backend.Maintenance
 	if m == nil {
-		return Maintenance{}
+		return Maintenance{IsOn: p.IsInMaintenance()}
 	}
 	with := schema.WithDefaults(*m)
-	return Maintenance{m.Enabled, newPage(m.Page, configFile), time.Duration(with.RetryAfter), prefixes(m.Allow)}
+	return Maintenance{p.IsInMaintenance(), newPage(m.Page, configFile), time.Duration(with.RetryAfter), prefixes(m.Allow)}
 }
 
 // Seconds is the value of the header Retry-After.

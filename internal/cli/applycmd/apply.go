@@ -46,8 +46,8 @@ manual start and an unrelated change to a paused pool.
 
 Each section in the file replaces the stored section as a whole. If that disables
 failover or HTTPS, or has a similar effect, apply warns and, in a terminal, asks first.
-So it does before it ends another caller's maintenance, replaces another caller's image,
-cuts a size override, or removes serving droplets with a lower max.
+So it does before it unsets another caller's backend.maintenance.enabled, replaces another
+caller's image, cuts a size override, or removes serving droplets with a lower max.
 
 Routing changes (hosts, paths, routes, redirects, maintenance) reach all load balancers
 together. Any other backend change, such as a port or a health check, is tried on one load
@@ -160,6 +160,7 @@ func applyFile(s *session.Session, opts *applyOptions) error {
 		req.DeleteDnsRecords = p == nil && len(opts.origin.withdrawn) > 0
 		req.FromBackup = s.Op == "restore" && (p.GetTemplate().GetContainer() != nil || len(p.GetBackend().GetSplit()) > 0)
 	}
+	addRestoredMaintenance(s, doc, reqs)
 	if s.Op != "restore" {
 		if doc.Certificates != nil {
 			s.Warnf("%s ignores the certificates in %s: use `doproxy restore` to restore them", s.Op, output.Sanitize(opts.file))

@@ -12,7 +12,7 @@ import (
 
 // Add adds this package's commands to root.
 func Add(c *session.CLI, root *cobra.Command) {
-	root.AddCommand(scaleCommand(c), rebalanceCommand(c), poolsCommand(c), routeCommand(c), trafficCommand(c))
+	root.AddCommand(scaleCommand(c), rebalanceCommand(c), poolsCommand(c), routeCommand(c), trafficCommand(c), maintenanceCommand(c))
 }
 
 func poolsCommand(c *session.CLI) *cobra.Command {

@@ -37,7 +37,7 @@ func (c Checker) Warnings(ctx context.Context, pools []*pb.Pool) []string {
 	var requests sync.WaitGroup
 	for i, p := range pools {
 		isAsleep := p.GetServing() == 0 // a request could buy a droplet
-		if isAsleep || p.GetBackend().GetMaintenance() != nil {
+		if isAsleep || p.GetBackend().GetMaintenance() != nil || p.GetManualMaintenance() != nil {
 			continue
 		}
 		site, err := url.Parse(view.PoolURL(p, c.Status))

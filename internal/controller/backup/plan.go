@@ -15,6 +15,9 @@ func digestOf(st *inventory.State) string {
 	parts := map[string]any{"settings": st.Settings, "meta": st.Meta, "ca": st.Authority, "acme": st.ACMEAccount}
 	for p := range st.Pools.Values() {
 		parts["pool "+p.Name] = []any{&p.PoolSpec, p.StableWeights()}
+		if p.ManualMaintenance != nil {
+			parts["maintenance "+p.Name] = p.ManualMaintenance
+		}
 		if !p.Autoscaling.ChangesSize() {
 			parts["size "+p.Name] = p.Desired
 		}

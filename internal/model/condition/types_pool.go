@@ -24,18 +24,20 @@ const (
 	HealingRepeated     inventory.EventType = "healing.repeated"
 	HealingReplacing    inventory.EventType = "healing.replacing"
 
-	PoolApplied     inventory.EventType = "pool.applied"
-	PoolAutoscaled  inventory.EventType = "pool.autoscaled"
-	PoolDeleted     inventory.EventType = "pool.deleted"
-	PoolExposed     inventory.EventType = "pool.exposed"
-	PoolRebalanced  inventory.EventType = "pool.rebalanced"
-	PoolRebalancing inventory.EventType = "pool.rebalancing"
-	PoolRebuilt     inventory.EventType = "pool.rebuilt"
-	PoolRecovered   inventory.EventType = "pool.recovered"
-	PoolRefused     inventory.EventType = "pool.refused"
-	PoolResumed     inventory.EventType = "pool.resumed"
-	PoolScaled      inventory.EventType = "pool.scaled"
-	PoolUnhealthy   inventory.EventType = "pool.unhealthy"
+	PoolApplied        inventory.EventType = "pool.applied"
+	PoolAutoscaled     inventory.EventType = "pool.autoscaled"
+	PoolDeleted        inventory.EventType = "pool.deleted"
+	PoolExposed        inventory.EventType = "pool.exposed"
+	PoolMaintenanceOff inventory.EventType = "pool.maintenance_off"
+	PoolMaintenanceOn  inventory.EventType = "pool.maintenance_on"
+	PoolRebalanced     inventory.EventType = "pool.rebalanced"
+	PoolRebalancing    inventory.EventType = "pool.rebalancing"
+	PoolRebuilt        inventory.EventType = "pool.rebuilt"
+	PoolRecovered      inventory.EventType = "pool.recovered"
+	PoolRefused        inventory.EventType = "pool.refused"
+	PoolResumed        inventory.EventType = "pool.resumed"
+	PoolScaled         inventory.EventType = "pool.scaled"
+	PoolUnhealthy      inventory.EventType = "pool.unhealthy"
 
 	PoolUnknown inventory.EventType = "pool.unknown"
 )
@@ -131,7 +133,7 @@ var poolTypes = []Entry{
 	{
 		Type: inventory.EventPoolMaintenance, Kind: Condition, Severity: Warning,
 		Meaning:   "A pool's clients get its maintenance page.",
-		Fix:       "Set backend.maintenance.enabled to false.",
+		Fix:       "Run doproxy maintenance off POOL, or set backend.maintenance.enabled to false.",
 		Guide:     Guide{Links: []Link{ToRouting}},
 		StateNote: "maintenance",
 	},
@@ -275,6 +277,8 @@ var poolTypes = []Entry{
 	{Type: inventory.EventPoolCreated, Kind: Event, Meaning: "A pool is created."},
 	{Type: PoolDeleted, Kind: Event, Tone: Caution, Meaning: "A pool is deleted."},
 	{Type: PoolExposed, Kind: Event, Tone: Caution, Meaning: "A request makes URLs public that access rules protected."},
+	{Type: PoolMaintenanceOff, Kind: Event, Meaning: "A request ends a pool's manual maintenance."},
+	{Type: PoolMaintenanceOn, Kind: Event, Tone: Caution, Meaning: "A request begins a pool's manual maintenance."},
 	{Type: PoolRebalanced, Kind: Event, Meaning: "A rebalance completes."},
 	{Type: PoolRebalancing, Kind: Event, Meaning: "A rebalance is requested."},
 	{Type: PoolRebuilt, Kind: Event, Meaning: "A pool is rebuilt from droplet tags. Apply its spec."},

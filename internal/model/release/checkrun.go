@@ -24,6 +24,19 @@ func (s start) checkRun() *inventory.CheckRun {
 	return unlessEmpty(run)
 }
 
+// CheckRunAfterMaintenance returns the CheckRun of a pool whose manual maintenance has just ended. The checks that it kept from running
+// become pending.
+func CheckRunAfterMaintenance(st *inventory.State, p *inventory.Pool) *inventory.CheckRun {
+	hasUntried := p.CheckRun != nil && len(p.CheckRun.Untried) > 0
+	if !hasUntried || serving.IsInMaintenance(p) {
+		return p.CheckRun
+	}
+
+	run := start{st: st, current: p, next: p, last: CurrentRollout(st, p)}.openChecks()
+	run.IsPending = true
+	return unlessEmpty(run)
+}
+
 // checkRunDuringRollout returns the CheckRun after an intent that begins a rollout. It keeps the checks that this may leave open.
 func (s start) checkRunDuringRollout() *inventory.CheckRun {
 	if !isJudgedAsFirst(s.next, s.intent) || IsFirstPending(s.next) {

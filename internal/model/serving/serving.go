@@ -35,7 +35,7 @@ func IsHealthy(st *inventory.State, pool string) bool {
 
 // IsInMaintenance reports whether a pool's clients get its maintenance page. It is false for nil.
 func IsInMaintenance(p *inventory.Pool) bool {
-	return p != nil && p.Backend.Maintenance != nil && p.Backend.Maintenance.Enabled
+	return p != nil && p.IsInMaintenance()
 }
 
 // IsFailing reports whether a droplet is known to be bad, or fails most of a node's requests, whatever its health check says.

@@ -51,10 +51,8 @@ func Declared(st *inventory.State) *inventory.State {
 func WithoutMaintenance(st *inventory.State) *inventory.State {
 	open := &inventory.State{Pools: st.Pools, Settings: st.Settings}
 	for name, p := range st.Pools.All() {
-		if p.Backend.Maintenance != nil {
-			opened := *p
-			opened.Backend.Maintenance = nil
-			open.Pools.Set(name, &opened)
+		if p.Backend.Maintenance != nil || p.ManualMaintenance != nil {
+			open.Pools.Set(name, p.WithoutMaintenance())
 		}
 	}
 	return open
@@ -148,7 +146,8 @@ func (s *Site) requiresHTTPS(owner *inventory.Pool, host string) bool {
 // isHeldByMaintenance reports whether the client gets a pool's maintenance page.
 func (r *Request) isHeldByMaintenance(p *inventory.Pool) bool {
 	m := p.Backend.Maintenance
-	return m != nil && m.Enabled && !r.comesFrom(m.Allow)
+	isAllowed := m != nil && r.comesFrom(m.Allow)
+	return p.IsInMaintenance() && !isAllowed
 }
 
 func (r *Request) comesFrom(networks []inventory.Network) bool {

@@ -1849,9 +1849,12 @@ type ApplyRequest struct {
 	DeleteDnsRecords bool `protobuf:"varint,23,opt,name=delete_dns_records,json=deleteDnsRecords,proto3" json:"delete_dns_records,omitempty"`
 	// Optional idempotency key, valid for one hour. See ScalePoolRequest.request_id.
 	// Setting it on one request applies it to the whole stream. A retry finishes a partial apply.
-	RequestId     string `protobuf:"bytes,24,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	RequestId string `protobuf:"bytes,24,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// The pool's manual_maintenance in a backup. It begins again, unless the pool is in manual
+	// maintenance or has left it since. Requires the ADMIN role.
+	RestoredMaintenance *ManualMaintenance `protobuf:"bytes,25,opt,name=restored_maintenance,json=restoredMaintenance,proto3" json:"restored_maintenance,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *ApplyRequest) Reset() {
@@ -1970,6 +1973,13 @@ func (x *ApplyRequest) GetRequestId() string {
 		return x.RequestId
 	}
 	return ""
+}
+
+func (x *ApplyRequest) GetRestoredMaintenance() *ManualMaintenance {
+	if x != nil {
+		return x.RestoredMaintenance
+	}
+	return nil
 }
 
 type isApplyRequest_Object interface {
@@ -3680,7 +3690,7 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\x06filter\x18\x03 \x01(\v2\x17.doproxy.v1.EventFilterB\x03\xe0A\x01R\x06filter\"X\n" +
 	"\x13WatchEventsResponse\x12)\n" +
 	"\x06events\x18\x01 \x03(\v2\x11.doproxy.v1.EventR\x06events\x12\x16\n" +
-	"\x06missed\x18\x02 \x01(\x03R\x06missed\"\xbd\x03\n" +
+	"\x06missed\x18\x02 \x01(\x03R\x06missed\"\x94\x04\n" +
 	"\fApplyRequest\x12&\n" +
 	"\x04pool\x18\x01 \x01(\v2\x10.doproxy.v1.PoolH\x00R\x04pool\x122\n" +
 	"\bsettings\x18\x02 \x01(\v2\x14.doproxy.v1.SettingsH\x00R\bsettings\x12\x17\n" +
@@ -3696,7 +3706,8 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"skip_guard\x18\x16 \x01(\bB\x03\xe0A\x01R\tskipGuard\x121\n" +
 	"\x12delete_dns_records\x18\x17 \x01(\bB\x03\xe0A\x01R\x10deleteDnsRecords\x12\"\n" +
 	"\n" +
-	"request_id\x18\x18 \x01(\tB\x03\xe0A\x01R\trequestIdB\b\n" +
+	"request_id\x18\x18 \x01(\tB\x03\xe0A\x01R\trequestId\x12U\n" +
+	"\x14restored_maintenance\x18\x19 \x01(\v2\x1d.doproxy.v1.ManualMaintenanceB\x03\xe0A\x01R\x13restoredMaintenanceB\b\n" +
 	"\x06object\"\xc4\x01\n" +
 	"\rApplyResponse\x12,\n" +
 	"\x04pool\x18\x01 \x01(\v2\x16.doproxy.v1.PoolChangeH\x00R\x04pool\x128\n" +
@@ -3920,10 +3931,11 @@ var file_doproxy_v1_cluster_service_proto_goTypes = []any{
 	(*ReservedIp)(nil),                      // 59: doproxy.v1.ReservedIp
 	(*DnsRecord)(nil),                       // 60: doproxy.v1.DnsRecord
 	(*Diagnosis)(nil),                       // 61: doproxy.v1.Diagnosis
-	(*FieldChange)(nil),                     // 62: doproxy.v1.FieldChange
-	(*Forecast)(nil),                        // 63: doproxy.v1.Forecast
-	(*fieldmaskpb.FieldMask)(nil),           // 64: google.protobuf.FieldMask
-	(*Difference)(nil),                      // 65: doproxy.v1.Difference
+	(*ManualMaintenance)(nil),               // 62: doproxy.v1.ManualMaintenance
+	(*FieldChange)(nil),                     // 63: doproxy.v1.FieldChange
+	(*Forecast)(nil),                        // 64: doproxy.v1.Forecast
+	(*fieldmaskpb.FieldMask)(nil),           // 65: google.protobuf.FieldMask
+	(*Difference)(nil),                      // 66: doproxy.v1.Difference
 }
 var file_doproxy_v1_cluster_service_proto_depIdxs = []int32{
 	49, // 0: doproxy.v1.SilenceRequest.duration:type_name -> google.protobuf.Duration
@@ -3956,71 +3968,72 @@ var file_doproxy_v1_cluster_service_proto_depIdxs = []int32{
 	54, // 27: doproxy.v1.WatchEventsResponse.events:type_name -> doproxy.v1.Event
 	53, // 28: doproxy.v1.ApplyRequest.pool:type_name -> doproxy.v1.Pool
 	57, // 29: doproxy.v1.ApplyRequest.settings:type_name -> doproxy.v1.Settings
-	28, // 30: doproxy.v1.ApplyResponse.pool:type_name -> doproxy.v1.PoolChange
-	29, // 31: doproxy.v1.ApplyResponse.settings:type_name -> doproxy.v1.SettingsChange
-	53, // 32: doproxy.v1.PoolChange.pool:type_name -> doproxy.v1.Pool
-	62, // 33: doproxy.v1.PoolChange.changes:type_name -> doproxy.v1.FieldChange
-	63, // 34: doproxy.v1.PoolChange.forecast:type_name -> doproxy.v1.Forecast
-	57, // 35: doproxy.v1.SettingsChange.settings:type_name -> doproxy.v1.Settings
-	62, // 36: doproxy.v1.SettingsChange.changes:type_name -> doproxy.v1.FieldChange
-	53, // 37: doproxy.v1.ExportResponse.pool:type_name -> doproxy.v1.Pool
-	57, // 38: doproxy.v1.ExportResponse.settings:type_name -> doproxy.v1.Settings
-	8,  // 39: doproxy.v1.ExportResponse.acme_account:type_name -> doproxy.v1.AcmeAccountBackup
-	7,  // 40: doproxy.v1.ExportResponse.site_certificate:type_name -> doproxy.v1.SiteCertificateBackup
-	57, // 41: doproxy.v1.UpdateSettingsRequest.settings:type_name -> doproxy.v1.Settings
-	64, // 42: doproxy.v1.UpdateSettingsRequest.update_mask:type_name -> google.protobuf.FieldMask
-	58, // 43: doproxy.v1.PauseResponse.pause:type_name -> doproxy.v1.Pause
-	55, // 44: doproxy.v1.ConfirmScaleInResponse.conditions:type_name -> doproxy.v1.Condition
-	65, // 45: doproxy.v1.VerifyResponse.differences:type_name -> doproxy.v1.Difference
-	42, // 46: doproxy.v1.VerifyResponse.unanswered:type_name -> doproxy.v1.Unanswered
-	53, // 47: doproxy.v1.RebuildResponse.pools:type_name -> doproxy.v1.Pool
-	50, // 48: doproxy.v1.BackupStatus.create_time:type_name -> google.protobuf.Timestamp
-	48, // 49: doproxy.v1.RotateSecretKeyResponse.pools:type_name -> doproxy.v1.Reencryption
-	17, // 50: doproxy.v1.ClusterService.GetStatus:input_type -> doproxy.v1.GetStatusRequest
-	21, // 51: doproxy.v1.ClusterService.ListEvents:input_type -> doproxy.v1.ListEventsRequest
-	24, // 52: doproxy.v1.ClusterService.WatchEvents:input_type -> doproxy.v1.WatchEventsRequest
-	26, // 53: doproxy.v1.ClusterService.Apply:input_type -> doproxy.v1.ApplyRequest
-	30, // 54: doproxy.v1.ClusterService.Export:input_type -> doproxy.v1.ExportRequest
-	32, // 55: doproxy.v1.ClusterService.GetSettings:input_type -> doproxy.v1.GetSettingsRequest
-	33, // 56: doproxy.v1.ClusterService.UpdateSettings:input_type -> doproxy.v1.UpdateSettingsRequest
-	5,  // 57: doproxy.v1.ClusterService.ListSiteCertificates:input_type -> doproxy.v1.ListSiteCertificatesRequest
-	9,  // 58: doproxy.v1.ClusterService.RestoreSiteCertificates:input_type -> doproxy.v1.RestoreSiteCertificatesRequest
-	11, // 59: doproxy.v1.ClusterService.RenewSiteCertificate:input_type -> doproxy.v1.RenewSiteCertificateRequest
-	13, // 60: doproxy.v1.ClusterService.RotateAcmeAccount:input_type -> doproxy.v1.RotateAcmeAccountRequest
-	15, // 61: doproxy.v1.ClusterService.RestoreRecoveryData:input_type -> doproxy.v1.RestoreRecoveryDataRequest
-	46, // 62: doproxy.v1.ClusterService.RotateSecretKey:input_type -> doproxy.v1.RotateSecretKeyRequest
-	34, // 63: doproxy.v1.ClusterService.Pause:input_type -> doproxy.v1.PauseRequest
-	36, // 64: doproxy.v1.ClusterService.Resume:input_type -> doproxy.v1.ResumeRequest
-	38, // 65: doproxy.v1.ClusterService.ConfirmScaleIn:input_type -> doproxy.v1.ConfirmScaleInRequest
-	40, // 66: doproxy.v1.ClusterService.Verify:input_type -> doproxy.v1.VerifyRequest
-	43, // 67: doproxy.v1.ClusterService.Rebuild:input_type -> doproxy.v1.RebuildRequest
-	3,  // 68: doproxy.v1.ClusterService.TestWebhook:input_type -> doproxy.v1.TestWebhookRequest
-	1,  // 69: doproxy.v1.ClusterService.Silence:input_type -> doproxy.v1.SilenceRequest
-	18, // 70: doproxy.v1.ClusterService.GetStatus:output_type -> doproxy.v1.GetStatusResponse
-	23, // 71: doproxy.v1.ClusterService.ListEvents:output_type -> doproxy.v1.ListEventsResponse
-	25, // 72: doproxy.v1.ClusterService.WatchEvents:output_type -> doproxy.v1.WatchEventsResponse
-	27, // 73: doproxy.v1.ClusterService.Apply:output_type -> doproxy.v1.ApplyResponse
-	31, // 74: doproxy.v1.ClusterService.Export:output_type -> doproxy.v1.ExportResponse
-	57, // 75: doproxy.v1.ClusterService.GetSettings:output_type -> doproxy.v1.Settings
-	57, // 76: doproxy.v1.ClusterService.UpdateSettings:output_type -> doproxy.v1.Settings
-	6,  // 77: doproxy.v1.ClusterService.ListSiteCertificates:output_type -> doproxy.v1.ListSiteCertificatesResponse
-	10, // 78: doproxy.v1.ClusterService.RestoreSiteCertificates:output_type -> doproxy.v1.RestoreSiteCertificatesResponse
-	12, // 79: doproxy.v1.ClusterService.RenewSiteCertificate:output_type -> doproxy.v1.RenewSiteCertificateResponse
-	14, // 80: doproxy.v1.ClusterService.RotateAcmeAccount:output_type -> doproxy.v1.RotateAcmeAccountResponse
-	16, // 81: doproxy.v1.ClusterService.RestoreRecoveryData:output_type -> doproxy.v1.RestoreRecoveryDataResponse
-	47, // 82: doproxy.v1.ClusterService.RotateSecretKey:output_type -> doproxy.v1.RotateSecretKeyResponse
-	35, // 83: doproxy.v1.ClusterService.Pause:output_type -> doproxy.v1.PauseResponse
-	37, // 84: doproxy.v1.ClusterService.Resume:output_type -> doproxy.v1.ResumeResponse
-	39, // 85: doproxy.v1.ClusterService.ConfirmScaleIn:output_type -> doproxy.v1.ConfirmScaleInResponse
-	41, // 86: doproxy.v1.ClusterService.Verify:output_type -> doproxy.v1.VerifyResponse
-	44, // 87: doproxy.v1.ClusterService.Rebuild:output_type -> doproxy.v1.RebuildResponse
-	4,  // 88: doproxy.v1.ClusterService.TestWebhook:output_type -> doproxy.v1.TestWebhookResponse
-	2,  // 89: doproxy.v1.ClusterService.Silence:output_type -> doproxy.v1.SilenceResponse
-	70, // [70:90] is the sub-list for method output_type
-	50, // [50:70] is the sub-list for method input_type
-	50, // [50:50] is the sub-list for extension type_name
-	50, // [50:50] is the sub-list for extension extendee
-	0,  // [0:50] is the sub-list for field type_name
+	62, // 30: doproxy.v1.ApplyRequest.restored_maintenance:type_name -> doproxy.v1.ManualMaintenance
+	28, // 31: doproxy.v1.ApplyResponse.pool:type_name -> doproxy.v1.PoolChange
+	29, // 32: doproxy.v1.ApplyResponse.settings:type_name -> doproxy.v1.SettingsChange
+	53, // 33: doproxy.v1.PoolChange.pool:type_name -> doproxy.v1.Pool
+	63, // 34: doproxy.v1.PoolChange.changes:type_name -> doproxy.v1.FieldChange
+	64, // 35: doproxy.v1.PoolChange.forecast:type_name -> doproxy.v1.Forecast
+	57, // 36: doproxy.v1.SettingsChange.settings:type_name -> doproxy.v1.Settings
+	63, // 37: doproxy.v1.SettingsChange.changes:type_name -> doproxy.v1.FieldChange
+	53, // 38: doproxy.v1.ExportResponse.pool:type_name -> doproxy.v1.Pool
+	57, // 39: doproxy.v1.ExportResponse.settings:type_name -> doproxy.v1.Settings
+	8,  // 40: doproxy.v1.ExportResponse.acme_account:type_name -> doproxy.v1.AcmeAccountBackup
+	7,  // 41: doproxy.v1.ExportResponse.site_certificate:type_name -> doproxy.v1.SiteCertificateBackup
+	57, // 42: doproxy.v1.UpdateSettingsRequest.settings:type_name -> doproxy.v1.Settings
+	65, // 43: doproxy.v1.UpdateSettingsRequest.update_mask:type_name -> google.protobuf.FieldMask
+	58, // 44: doproxy.v1.PauseResponse.pause:type_name -> doproxy.v1.Pause
+	55, // 45: doproxy.v1.ConfirmScaleInResponse.conditions:type_name -> doproxy.v1.Condition
+	66, // 46: doproxy.v1.VerifyResponse.differences:type_name -> doproxy.v1.Difference
+	42, // 47: doproxy.v1.VerifyResponse.unanswered:type_name -> doproxy.v1.Unanswered
+	53, // 48: doproxy.v1.RebuildResponse.pools:type_name -> doproxy.v1.Pool
+	50, // 49: doproxy.v1.BackupStatus.create_time:type_name -> google.protobuf.Timestamp
+	48, // 50: doproxy.v1.RotateSecretKeyResponse.pools:type_name -> doproxy.v1.Reencryption
+	17, // 51: doproxy.v1.ClusterService.GetStatus:input_type -> doproxy.v1.GetStatusRequest
+	21, // 52: doproxy.v1.ClusterService.ListEvents:input_type -> doproxy.v1.ListEventsRequest
+	24, // 53: doproxy.v1.ClusterService.WatchEvents:input_type -> doproxy.v1.WatchEventsRequest
+	26, // 54: doproxy.v1.ClusterService.Apply:input_type -> doproxy.v1.ApplyRequest
+	30, // 55: doproxy.v1.ClusterService.Export:input_type -> doproxy.v1.ExportRequest
+	32, // 56: doproxy.v1.ClusterService.GetSettings:input_type -> doproxy.v1.GetSettingsRequest
+	33, // 57: doproxy.v1.ClusterService.UpdateSettings:input_type -> doproxy.v1.UpdateSettingsRequest
+	5,  // 58: doproxy.v1.ClusterService.ListSiteCertificates:input_type -> doproxy.v1.ListSiteCertificatesRequest
+	9,  // 59: doproxy.v1.ClusterService.RestoreSiteCertificates:input_type -> doproxy.v1.RestoreSiteCertificatesRequest
+	11, // 60: doproxy.v1.ClusterService.RenewSiteCertificate:input_type -> doproxy.v1.RenewSiteCertificateRequest
+	13, // 61: doproxy.v1.ClusterService.RotateAcmeAccount:input_type -> doproxy.v1.RotateAcmeAccountRequest
+	15, // 62: doproxy.v1.ClusterService.RestoreRecoveryData:input_type -> doproxy.v1.RestoreRecoveryDataRequest
+	46, // 63: doproxy.v1.ClusterService.RotateSecretKey:input_type -> doproxy.v1.RotateSecretKeyRequest
+	34, // 64: doproxy.v1.ClusterService.Pause:input_type -> doproxy.v1.PauseRequest
+	36, // 65: doproxy.v1.ClusterService.Resume:input_type -> doproxy.v1.ResumeRequest
+	38, // 66: doproxy.v1.ClusterService.ConfirmScaleIn:input_type -> doproxy.v1.ConfirmScaleInRequest
+	40, // 67: doproxy.v1.ClusterService.Verify:input_type -> doproxy.v1.VerifyRequest
+	43, // 68: doproxy.v1.ClusterService.Rebuild:input_type -> doproxy.v1.RebuildRequest
+	3,  // 69: doproxy.v1.ClusterService.TestWebhook:input_type -> doproxy.v1.TestWebhookRequest
+	1,  // 70: doproxy.v1.ClusterService.Silence:input_type -> doproxy.v1.SilenceRequest
+	18, // 71: doproxy.v1.ClusterService.GetStatus:output_type -> doproxy.v1.GetStatusResponse
+	23, // 72: doproxy.v1.ClusterService.ListEvents:output_type -> doproxy.v1.ListEventsResponse
+	25, // 73: doproxy.v1.ClusterService.WatchEvents:output_type -> doproxy.v1.WatchEventsResponse
+	27, // 74: doproxy.v1.ClusterService.Apply:output_type -> doproxy.v1.ApplyResponse
+	31, // 75: doproxy.v1.ClusterService.Export:output_type -> doproxy.v1.ExportResponse
+	57, // 76: doproxy.v1.ClusterService.GetSettings:output_type -> doproxy.v1.Settings
+	57, // 77: doproxy.v1.ClusterService.UpdateSettings:output_type -> doproxy.v1.Settings
+	6,  // 78: doproxy.v1.ClusterService.ListSiteCertificates:output_type -> doproxy.v1.ListSiteCertificatesResponse
+	10, // 79: doproxy.v1.ClusterService.RestoreSiteCertificates:output_type -> doproxy.v1.RestoreSiteCertificatesResponse
+	12, // 80: doproxy.v1.ClusterService.RenewSiteCertificate:output_type -> doproxy.v1.RenewSiteCertificateResponse
+	14, // 81: doproxy.v1.ClusterService.RotateAcmeAccount:output_type -> doproxy.v1.RotateAcmeAccountResponse
+	16, // 82: doproxy.v1.ClusterService.RestoreRecoveryData:output_type -> doproxy.v1.RestoreRecoveryDataResponse
+	47, // 83: doproxy.v1.ClusterService.RotateSecretKey:output_type -> doproxy.v1.RotateSecretKeyResponse
+	35, // 84: doproxy.v1.ClusterService.Pause:output_type -> doproxy.v1.PauseResponse
+	37, // 85: doproxy.v1.ClusterService.Resume:output_type -> doproxy.v1.ResumeResponse
+	39, // 86: doproxy.v1.ClusterService.ConfirmScaleIn:output_type -> doproxy.v1.ConfirmScaleInResponse
+	41, // 87: doproxy.v1.ClusterService.Verify:output_type -> doproxy.v1.VerifyResponse
+	44, // 88: doproxy.v1.ClusterService.Rebuild:output_type -> doproxy.v1.RebuildResponse
+	4,  // 89: doproxy.v1.ClusterService.TestWebhook:output_type -> doproxy.v1.TestWebhookResponse
+	2,  // 90: doproxy.v1.ClusterService.Silence:output_type -> doproxy.v1.SilenceResponse
+	71, // [71:91] is the sub-list for method output_type
+	51, // [51:71] is the sub-list for method input_type
+	51, // [51:51] is the sub-list for extension type_name
+	51, // [51:51] is the sub-list for extension extendee
+	0,  // [0:51] is the sub-list for field type_name
 }
 
 func init() { file_doproxy_v1_cluster_service_proto_init() }

@@ -731,6 +731,150 @@ func (x *RebalancePoolResponse) GetOperation() string {
 	return ""
 }
 
+type SetMaintenanceRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "pools/{pool}".
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// True begins maintenance, and false ends it. Maintenance that has already begun keeps its caller.
+	Enabled *bool `protobuf:"varint,2,opt,name=enabled,proto3,oneof" json:"enabled,omitempty"`
+	// Optional idempotency key, valid for one hour. See ScalePoolRequest.request_id.
+	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Dry run: validate the request and return the result without changing anything.
+	ValidateOnly  bool `protobuf:"varint,4,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetMaintenanceRequest) Reset() {
+	*x = SetMaintenanceRequest{}
+	mi := &file_doproxy_v1_pool_service_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetMaintenanceRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetMaintenanceRequest) ProtoMessage() {}
+
+func (x *SetMaintenanceRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_pool_service_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetMaintenanceRequest.ProtoReflect.Descriptor instead.
+func (*SetMaintenanceRequest) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_pool_service_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *SetMaintenanceRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *SetMaintenanceRequest) GetEnabled() bool {
+	if x != nil && x.Enabled != nil {
+		return *x.Enabled
+	}
+	return false
+}
+
+func (x *SetMaintenanceRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+func (x *SetMaintenanceRequest) GetValidateOnly() bool {
+	if x != nil {
+		return x.ValidateOnly
+	}
+	return false
+}
+
+type SetMaintenanceResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The updated pool.
+	Pool *Pool `protobuf:"bytes,1,opt,name=pool,proto3" json:"pool,omitempty"`
+	// False if the pool was already as requested.
+	Changed bool `protobuf:"varint,2,opt,name=changed,proto3" json:"changed,omitempty"`
+	// Human-readable remarks, such as the workers and scheduled jobs that keep running.
+	Notes []string `protobuf:"bytes,3,rep,name=notes,proto3" json:"notes,omitempty"`
+	// The operation to watch with WatchOperation. Empty for a dry run.
+	Operation     string `protobuf:"bytes,4,opt,name=operation,proto3" json:"operation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetMaintenanceResponse) Reset() {
+	*x = SetMaintenanceResponse{}
+	mi := &file_doproxy_v1_pool_service_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetMaintenanceResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetMaintenanceResponse) ProtoMessage() {}
+
+func (x *SetMaintenanceResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_pool_service_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetMaintenanceResponse.ProtoReflect.Descriptor instead.
+func (*SetMaintenanceResponse) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_pool_service_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *SetMaintenanceResponse) GetPool() *Pool {
+	if x != nil {
+		return x.Pool
+	}
+	return nil
+}
+
+func (x *SetMaintenanceResponse) GetChanged() bool {
+	if x != nil {
+		return x.Changed
+	}
+	return false
+}
+
+func (x *SetMaintenanceResponse) GetNotes() []string {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
+func (x *SetMaintenanceResponse) GetOperation() string {
+	if x != nil {
+		return x.Operation
+	}
+	return ""
+}
+
 type GetAutoscalerRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "pools/{pool}/autoscaler".
@@ -741,7 +885,7 @@ type GetAutoscalerRequest struct {
 
 func (x *GetAutoscalerRequest) Reset() {
 	*x = GetAutoscalerRequest{}
-	mi := &file_doproxy_v1_pool_service_proto_msgTypes[9]
+	mi := &file_doproxy_v1_pool_service_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -753,7 +897,7 @@ func (x *GetAutoscalerRequest) String() string {
 func (*GetAutoscalerRequest) ProtoMessage() {}
 
 func (x *GetAutoscalerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_pool_service_proto_msgTypes[9]
+	mi := &file_doproxy_v1_pool_service_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -766,7 +910,7 @@ func (x *GetAutoscalerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAutoscalerRequest.ProtoReflect.Descriptor instead.
 func (*GetAutoscalerRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_pool_service_proto_rawDescGZIP(), []int{9}
+	return file_doproxy_v1_pool_service_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *GetAutoscalerRequest) GetName() string {
@@ -786,7 +930,7 @@ type WatchSamplesRequest struct {
 
 func (x *WatchSamplesRequest) Reset() {
 	*x = WatchSamplesRequest{}
-	mi := &file_doproxy_v1_pool_service_proto_msgTypes[10]
+	mi := &file_doproxy_v1_pool_service_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -798,7 +942,7 @@ func (x *WatchSamplesRequest) String() string {
 func (*WatchSamplesRequest) ProtoMessage() {}
 
 func (x *WatchSamplesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_pool_service_proto_msgTypes[10]
+	mi := &file_doproxy_v1_pool_service_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -811,7 +955,7 @@ func (x *WatchSamplesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchSamplesRequest.ProtoReflect.Descriptor instead.
 func (*WatchSamplesRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_pool_service_proto_rawDescGZIP(), []int{10}
+	return file_doproxy_v1_pool_service_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *WatchSamplesRequest) GetName() string {
@@ -833,7 +977,7 @@ type WatchSamplesResponse struct {
 
 func (x *WatchSamplesResponse) Reset() {
 	*x = WatchSamplesResponse{}
-	mi := &file_doproxy_v1_pool_service_proto_msgTypes[11]
+	mi := &file_doproxy_v1_pool_service_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -845,7 +989,7 @@ func (x *WatchSamplesResponse) String() string {
 func (*WatchSamplesResponse) ProtoMessage() {}
 
 func (x *WatchSamplesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_pool_service_proto_msgTypes[11]
+	mi := &file_doproxy_v1_pool_service_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -858,7 +1002,7 @@ func (x *WatchSamplesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchSamplesResponse.ProtoReflect.Descriptor instead.
 func (*WatchSamplesResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_pool_service_proto_rawDescGZIP(), []int{11}
+	return file_doproxy_v1_pool_service_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *WatchSamplesResponse) GetSamples() []*LoadSample {
@@ -900,7 +1044,7 @@ type SetSizeOverrideRequest struct {
 
 func (x *SetSizeOverrideRequest) Reset() {
 	*x = SetSizeOverrideRequest{}
-	mi := &file_doproxy_v1_pool_service_proto_msgTypes[12]
+	mi := &file_doproxy_v1_pool_service_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -912,7 +1056,7 @@ func (x *SetSizeOverrideRequest) String() string {
 func (*SetSizeOverrideRequest) ProtoMessage() {}
 
 func (x *SetSizeOverrideRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_pool_service_proto_msgTypes[12]
+	mi := &file_doproxy_v1_pool_service_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -925,7 +1069,7 @@ func (x *SetSizeOverrideRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSizeOverrideRequest.ProtoReflect.Descriptor instead.
 func (*SetSizeOverrideRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_pool_service_proto_rawDescGZIP(), []int{12}
+	return file_doproxy_v1_pool_service_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SetSizeOverrideRequest) GetName() string {
@@ -1047,7 +1191,21 @@ const file_doproxy_v1_pool_service_proto_rawDesc = "" +
 	"\x15RebalancePoolResponse\x12$\n" +
 	"\x04pool\x18\x01 \x01(\v2\x10.doproxy.v1.PoolR\x04pool\x120\n" +
 	"\bforecast\x18\x02 \x01(\v2\x14.doproxy.v1.ForecastR\bforecast\x12\x1c\n" +
-	"\toperation\x18\x03 \x01(\tR\toperation\"F\n" +
+	"\toperation\x18\x03 \x01(\tR\toperation\"\xbf\x01\n" +
+	"\x15SetMaintenanceRequest\x12(\n" +
+	"\x04name\x18\x01 \x01(\tB\x14\xe0A\x02\xfaA\x0e\n" +
+	"\fdoproxy/PoolR\x04name\x12\"\n" +
+	"\aenabled\x18\x02 \x01(\bB\x03\xe0A\x02H\x00R\aenabled\x88\x01\x01\x12\"\n" +
+	"\n" +
+	"request_id\x18\x03 \x01(\tB\x03\xe0A\x01R\trequestId\x12(\n" +
+	"\rvalidate_only\x18\x04 \x01(\bB\x03\xe0A\x01R\fvalidateOnlyB\n" +
+	"\n" +
+	"\b_enabled\"\x8c\x01\n" +
+	"\x16SetMaintenanceResponse\x12$\n" +
+	"\x04pool\x18\x01 \x01(\v2\x10.doproxy.v1.PoolR\x04pool\x12\x18\n" +
+	"\achanged\x18\x02 \x01(\bR\achanged\x12\x14\n" +
+	"\x05notes\x18\x03 \x03(\tR\x05notes\x12\x1c\n" +
+	"\toperation\x18\x04 \x01(\tR\toperation\"F\n" +
 	"\x14GetAutoscalerRequest\x12.\n" +
 	"\x04name\x18\x01 \x01(\tB\x1a\xe0A\x02\xfaA\x14\n" +
 	"\x12doproxy/AutoscalerR\x04name\"E\n" +
@@ -1070,7 +1228,8 @@ const file_doproxy_v1_pool_service_proto_rawDesc = "" +
 	"\rvalidate_only\x18\a \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12\"\n" +
 	"\n" +
 	"request_id\x18\b \x01(\tB\x03\xe0A\x01R\trequestIdB\a\n" +
-	"\x05_size2\xec\b\n" +
+	"\x05_size2\x84\n" +
+	"\n" +
 	"\vPoolService\x12c\n" +
 	"\aGetPool\x12\x1a.doproxy.v1.GetPoolRequest\x1a\x10.doproxy.v1.Pool\"*\xea\xe0\x18\b\b\x01\x12\x04name\xf0\xe0\x18\x01\x82\xd3\xe4\x93\x02\x14\x12\x12/v1/{name=pools/*}\x12g\n" +
 	"\tListPools\x12\x1c.doproxy.v1.ListPoolsRequest\x1a\x1d.doproxy.v1.ListPoolsResponse\"\x1d\xea\xe0\x18\x04\b\x01\x18\x01\xf0\xe0\x18\x01\x82\xd3\xe4\x93\x02\v\x12\t/v1/pools\x12n\n" +
@@ -1079,7 +1238,8 @@ const file_doproxy_v1_pool_service_proto_rawDesc = "" +
 	"\n" +
 	"DeletePool\x12\x1d.doproxy.v1.DeletePoolRequest\x1a\x16.google.protobuf.Empty\"$\xea\xe0\x18\x02\b\x03\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x02\x14*\x12/v1/{name=pools/*}\x12}\n" +
 	"\tScalePool\x12\x1c.doproxy.v1.ScalePoolRequest\x1a\x1d.doproxy.v1.ScalePoolResponse\"3\xea\xe0\x18\b\b\x02\x12\x04name\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x02\x1d:\x01*\"\x18/v1/{name=pools/*}:scale\x12\x8d\x01\n" +
-	"\rRebalancePool\x12 .doproxy.v1.RebalancePoolRequest\x1a!.doproxy.v1.RebalancePoolResponse\"7\xea\xe0\x18\b\b\x02\x12\x04name\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x02!:\x01*\"\x1c/v1/{name=pools/*}:rebalance\x12\x80\x01\n" +
+	"\rRebalancePool\x12 .doproxy.v1.RebalancePoolRequest\x1a!.doproxy.v1.RebalancePoolResponse\"7\xea\xe0\x18\b\b\x02\x12\x04name\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x02!:\x01*\"\x1c/v1/{name=pools/*}:rebalance\x12\x95\x01\n" +
+	"\x0eSetMaintenance\x12!.doproxy.v1.SetMaintenanceRequest\x1a\".doproxy.v1.SetMaintenanceResponse\"<\xea\xe0\x18\b\b\x02\x12\x04name\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x02&:\x01*\"!/v1/{name=pools/*}:setMaintenance\x12\x80\x01\n" +
 	"\rGetAutoscaler\x12 .doproxy.v1.GetAutoscalerRequest\x1a\x16.doproxy.v1.Autoscaler\"5\xea\xe0\x18\b\b\x01\x12\x04name\xf0\xe0\x18\x01\x82\xd3\xe4\x93\x02\x1f\x12\x1d/v1/{name=pools/*/autoscaler}\x12\x98\x01\n" +
 	"\fWatchSamples\x12\x1f.doproxy.v1.WatchSamplesRequest\x1a .doproxy.v1.WatchSamplesResponse\"C\xea\xe0\x18\b\b\x01\x12\x04name\xf0\xe0\x18\x01\x82\xd3\xe4\x93\x02-\x12+/v1/{name=pools/*/autoscaler}/samples:watch0\x01\x12\x86\x01\n" +
 	"\x0fSetSizeOverride\x12\".doproxy.v1.SetSizeOverrideRequest\x1a\x10.doproxy.v1.Pool\"=\xea\xe0\x18\b\b\x02\x12\x04name\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x02':\x01*\"\"/v1/{name=pools/*}:setSizeOverrideB7Z5github.com/doproxy/doproxy/proto/doproxy/v1;doproxyv1b\x06proto3"
@@ -1096,7 +1256,7 @@ func file_doproxy_v1_pool_service_proto_rawDescGZIP() []byte {
 	return file_doproxy_v1_pool_service_proto_rawDescData
 }
 
-var file_doproxy_v1_pool_service_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_doproxy_v1_pool_service_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_doproxy_v1_pool_service_proto_goTypes = []any{
 	(*GetPoolRequest)(nil),         // 0: doproxy.v1.GetPoolRequest
 	(*ListPoolsRequest)(nil),       // 1: doproxy.v1.ListPoolsRequest
@@ -1107,55 +1267,60 @@ var file_doproxy_v1_pool_service_proto_goTypes = []any{
 	(*ScalePoolResponse)(nil),      // 6: doproxy.v1.ScalePoolResponse
 	(*RebalancePoolRequest)(nil),   // 7: doproxy.v1.RebalancePoolRequest
 	(*RebalancePoolResponse)(nil),  // 8: doproxy.v1.RebalancePoolResponse
-	(*GetAutoscalerRequest)(nil),   // 9: doproxy.v1.GetAutoscalerRequest
-	(*WatchSamplesRequest)(nil),    // 10: doproxy.v1.WatchSamplesRequest
-	(*WatchSamplesResponse)(nil),   // 11: doproxy.v1.WatchSamplesResponse
-	(*SetSizeOverrideRequest)(nil), // 12: doproxy.v1.SetSizeOverrideRequest
-	(*Pool)(nil),                   // 13: doproxy.v1.Pool
-	(*fieldmaskpb.FieldMask)(nil),  // 14: google.protobuf.FieldMask
-	(*durationpb.Duration)(nil),    // 15: google.protobuf.Duration
-	(*Forecast)(nil),               // 16: doproxy.v1.Forecast
-	(*SizeOverride)(nil),           // 17: doproxy.v1.SizeOverride
-	(*LoadSample)(nil),             // 18: doproxy.v1.LoadSample
-	(*timestamppb.Timestamp)(nil),  // 19: google.protobuf.Timestamp
-	(*emptypb.Empty)(nil),          // 20: google.protobuf.Empty
-	(*Autoscaler)(nil),             // 21: doproxy.v1.Autoscaler
+	(*SetMaintenanceRequest)(nil),  // 9: doproxy.v1.SetMaintenanceRequest
+	(*SetMaintenanceResponse)(nil), // 10: doproxy.v1.SetMaintenanceResponse
+	(*GetAutoscalerRequest)(nil),   // 11: doproxy.v1.GetAutoscalerRequest
+	(*WatchSamplesRequest)(nil),    // 12: doproxy.v1.WatchSamplesRequest
+	(*WatchSamplesResponse)(nil),   // 13: doproxy.v1.WatchSamplesResponse
+	(*SetSizeOverrideRequest)(nil), // 14: doproxy.v1.SetSizeOverrideRequest
+	(*Pool)(nil),                   // 15: doproxy.v1.Pool
+	(*fieldmaskpb.FieldMask)(nil),  // 16: google.protobuf.FieldMask
+	(*durationpb.Duration)(nil),    // 17: google.protobuf.Duration
+	(*Forecast)(nil),               // 18: doproxy.v1.Forecast
+	(*SizeOverride)(nil),           // 19: doproxy.v1.SizeOverride
+	(*LoadSample)(nil),             // 20: doproxy.v1.LoadSample
+	(*timestamppb.Timestamp)(nil),  // 21: google.protobuf.Timestamp
+	(*emptypb.Empty)(nil),          // 22: google.protobuf.Empty
+	(*Autoscaler)(nil),             // 23: doproxy.v1.Autoscaler
 }
 var file_doproxy_v1_pool_service_proto_depIdxs = []int32{
-	13, // 0: doproxy.v1.ListPoolsResponse.pools:type_name -> doproxy.v1.Pool
-	13, // 1: doproxy.v1.UpdatePoolRequest.pool:type_name -> doproxy.v1.Pool
-	14, // 2: doproxy.v1.UpdatePoolRequest.update_mask:type_name -> google.protobuf.FieldMask
-	15, // 3: doproxy.v1.ScalePoolRequest.hold:type_name -> google.protobuf.Duration
-	13, // 4: doproxy.v1.ScalePoolResponse.pool:type_name -> doproxy.v1.Pool
-	16, // 5: doproxy.v1.ScalePoolResponse.forecast:type_name -> doproxy.v1.Forecast
-	17, // 6: doproxy.v1.ScalePoolResponse.override:type_name -> doproxy.v1.SizeOverride
-	13, // 7: doproxy.v1.RebalancePoolResponse.pool:type_name -> doproxy.v1.Pool
-	16, // 8: doproxy.v1.RebalancePoolResponse.forecast:type_name -> doproxy.v1.Forecast
-	18, // 9: doproxy.v1.WatchSamplesResponse.samples:type_name -> doproxy.v1.LoadSample
-	19, // 10: doproxy.v1.SetSizeOverrideRequest.expire_time:type_name -> google.protobuf.Timestamp
-	0,  // 11: doproxy.v1.PoolService.GetPool:input_type -> doproxy.v1.GetPoolRequest
-	1,  // 12: doproxy.v1.PoolService.ListPools:input_type -> doproxy.v1.ListPoolsRequest
-	3,  // 13: doproxy.v1.PoolService.UpdatePool:input_type -> doproxy.v1.UpdatePoolRequest
-	4,  // 14: doproxy.v1.PoolService.DeletePool:input_type -> doproxy.v1.DeletePoolRequest
-	5,  // 15: doproxy.v1.PoolService.ScalePool:input_type -> doproxy.v1.ScalePoolRequest
-	7,  // 16: doproxy.v1.PoolService.RebalancePool:input_type -> doproxy.v1.RebalancePoolRequest
-	9,  // 17: doproxy.v1.PoolService.GetAutoscaler:input_type -> doproxy.v1.GetAutoscalerRequest
-	10, // 18: doproxy.v1.PoolService.WatchSamples:input_type -> doproxy.v1.WatchSamplesRequest
-	12, // 19: doproxy.v1.PoolService.SetSizeOverride:input_type -> doproxy.v1.SetSizeOverrideRequest
-	13, // 20: doproxy.v1.PoolService.GetPool:output_type -> doproxy.v1.Pool
-	2,  // 21: doproxy.v1.PoolService.ListPools:output_type -> doproxy.v1.ListPoolsResponse
-	13, // 22: doproxy.v1.PoolService.UpdatePool:output_type -> doproxy.v1.Pool
-	20, // 23: doproxy.v1.PoolService.DeletePool:output_type -> google.protobuf.Empty
-	6,  // 24: doproxy.v1.PoolService.ScalePool:output_type -> doproxy.v1.ScalePoolResponse
-	8,  // 25: doproxy.v1.PoolService.RebalancePool:output_type -> doproxy.v1.RebalancePoolResponse
-	21, // 26: doproxy.v1.PoolService.GetAutoscaler:output_type -> doproxy.v1.Autoscaler
-	11, // 27: doproxy.v1.PoolService.WatchSamples:output_type -> doproxy.v1.WatchSamplesResponse
-	13, // 28: doproxy.v1.PoolService.SetSizeOverride:output_type -> doproxy.v1.Pool
-	20, // [20:29] is the sub-list for method output_type
-	11, // [11:20] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	15, // 0: doproxy.v1.ListPoolsResponse.pools:type_name -> doproxy.v1.Pool
+	15, // 1: doproxy.v1.UpdatePoolRequest.pool:type_name -> doproxy.v1.Pool
+	16, // 2: doproxy.v1.UpdatePoolRequest.update_mask:type_name -> google.protobuf.FieldMask
+	17, // 3: doproxy.v1.ScalePoolRequest.hold:type_name -> google.protobuf.Duration
+	15, // 4: doproxy.v1.ScalePoolResponse.pool:type_name -> doproxy.v1.Pool
+	18, // 5: doproxy.v1.ScalePoolResponse.forecast:type_name -> doproxy.v1.Forecast
+	19, // 6: doproxy.v1.ScalePoolResponse.override:type_name -> doproxy.v1.SizeOverride
+	15, // 7: doproxy.v1.RebalancePoolResponse.pool:type_name -> doproxy.v1.Pool
+	18, // 8: doproxy.v1.RebalancePoolResponse.forecast:type_name -> doproxy.v1.Forecast
+	15, // 9: doproxy.v1.SetMaintenanceResponse.pool:type_name -> doproxy.v1.Pool
+	20, // 10: doproxy.v1.WatchSamplesResponse.samples:type_name -> doproxy.v1.LoadSample
+	21, // 11: doproxy.v1.SetSizeOverrideRequest.expire_time:type_name -> google.protobuf.Timestamp
+	0,  // 12: doproxy.v1.PoolService.GetPool:input_type -> doproxy.v1.GetPoolRequest
+	1,  // 13: doproxy.v1.PoolService.ListPools:input_type -> doproxy.v1.ListPoolsRequest
+	3,  // 14: doproxy.v1.PoolService.UpdatePool:input_type -> doproxy.v1.UpdatePoolRequest
+	4,  // 15: doproxy.v1.PoolService.DeletePool:input_type -> doproxy.v1.DeletePoolRequest
+	5,  // 16: doproxy.v1.PoolService.ScalePool:input_type -> doproxy.v1.ScalePoolRequest
+	7,  // 17: doproxy.v1.PoolService.RebalancePool:input_type -> doproxy.v1.RebalancePoolRequest
+	9,  // 18: doproxy.v1.PoolService.SetMaintenance:input_type -> doproxy.v1.SetMaintenanceRequest
+	11, // 19: doproxy.v1.PoolService.GetAutoscaler:input_type -> doproxy.v1.GetAutoscalerRequest
+	12, // 20: doproxy.v1.PoolService.WatchSamples:input_type -> doproxy.v1.WatchSamplesRequest
+	14, // 21: doproxy.v1.PoolService.SetSizeOverride:input_type -> doproxy.v1.SetSizeOverrideRequest
+	15, // 22: doproxy.v1.PoolService.GetPool:output_type -> doproxy.v1.Pool
+	2,  // 23: doproxy.v1.PoolService.ListPools:output_type -> doproxy.v1.ListPoolsResponse
+	15, // 24: doproxy.v1.PoolService.UpdatePool:output_type -> doproxy.v1.Pool
+	22, // 25: doproxy.v1.PoolService.DeletePool:output_type -> google.protobuf.Empty
+	6,  // 26: doproxy.v1.PoolService.ScalePool:output_type -> doproxy.v1.ScalePoolResponse
+	8,  // 27: doproxy.v1.PoolService.RebalancePool:output_type -> doproxy.v1.RebalancePoolResponse
+	10, // 28: doproxy.v1.PoolService.SetMaintenance:output_type -> doproxy.v1.SetMaintenanceResponse
+	23, // 29: doproxy.v1.PoolService.GetAutoscaler:output_type -> doproxy.v1.Autoscaler
+	13, // 30: doproxy.v1.PoolService.WatchSamples:output_type -> doproxy.v1.WatchSamplesResponse
+	15, // 31: doproxy.v1.PoolService.SetSizeOverride:output_type -> doproxy.v1.Pool
+	22, // [22:32] is the sub-list for method output_type
+	12, // [12:22] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_doproxy_v1_pool_service_proto_init() }
@@ -1170,14 +1335,15 @@ func file_doproxy_v1_pool_service_proto_init() {
 		(*ScalePoolRequest_Desired)(nil),
 		(*ScalePoolRequest_Delta)(nil),
 	}
-	file_doproxy_v1_pool_service_proto_msgTypes[12].OneofWrappers = []any{}
+	file_doproxy_v1_pool_service_proto_msgTypes[9].OneofWrappers = []any{}
+	file_doproxy_v1_pool_service_proto_msgTypes[14].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_doproxy_v1_pool_service_proto_rawDesc), len(file_doproxy_v1_pool_service_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

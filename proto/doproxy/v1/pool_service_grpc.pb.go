@@ -26,6 +26,7 @@ const (
 	PoolService_DeletePool_FullMethodName      = "/doproxy.v1.PoolService/DeletePool"
 	PoolService_ScalePool_FullMethodName       = "/doproxy.v1.PoolService/ScalePool"
 	PoolService_RebalancePool_FullMethodName   = "/doproxy.v1.PoolService/RebalancePool"
+	PoolService_SetMaintenance_FullMethodName  = "/doproxy.v1.PoolService/SetMaintenance"
 	PoolService_GetAutoscaler_FullMethodName   = "/doproxy.v1.PoolService/GetAutoscaler"
 	PoolService_WatchSamples_FullMethodName    = "/doproxy.v1.PoolService/WatchSamples"
 	PoolService_SetSizeOverride_FullMethodName = "/doproxy.v1.PoolService/SetSizeOverride"
@@ -55,6 +56,11 @@ type PoolServiceClient interface {
 	// rollout. Returns once the request is stored. Returns FAILED_PRECONDITION if the template has no
 	// variants.
 	RebalancePool(ctx context.Context, in *RebalancePoolRequest, opts ...grpc.CallOption) (*RebalancePoolResponse, error)
+	// Begins or ends maintenance: clients get the pool's maintenance page. It is independent of
+	// backend.maintenance.enabled, and no change to the pool's specification ends it. The caller's
+	// role must cover every linked pool, and only an admin can end another caller's maintenance.
+	// Returns once the request is stored, or INVALID_ARGUMENT for a worker or TCP pool.
+	SetMaintenance(ctx context.Context, in *SetMaintenanceRequest, opts ...grpc.CallOption) (*SetMaintenanceResponse, error)
 	// Returns a pool's recent autoscaling decisions and their inputs. Returns FAILED_PRECONDITION if
 	// the pool has no autoscaler.
 	GetAutoscaler(ctx context.Context, in *GetAutoscalerRequest, opts ...grpc.CallOption) (*Autoscaler, error)
@@ -134,6 +140,16 @@ func (c *poolServiceClient) RebalancePool(ctx context.Context, in *RebalancePool
 	return out, nil
 }
 
+func (c *poolServiceClient) SetMaintenance(ctx context.Context, in *SetMaintenanceRequest, opts ...grpc.CallOption) (*SetMaintenanceResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SetMaintenanceResponse)
+	err := c.cc.Invoke(ctx, PoolService_SetMaintenance_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *poolServiceClient) GetAutoscaler(ctx context.Context, in *GetAutoscalerRequest, opts ...grpc.CallOption) (*Autoscaler, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(Autoscaler)
@@ -197,6 +213,11 @@ type PoolServiceServer interface {
 	// rollout. Returns once the request is stored. Returns FAILED_PRECONDITION if the template has no
 	// variants.
 	RebalancePool(context.Context, *RebalancePoolRequest) (*RebalancePoolResponse, error)
+	// Begins or ends maintenance: clients get the pool's maintenance page. It is independent of
+	// backend.maintenance.enabled, and no change to the pool's specification ends it. The caller's
+	// role must cover every linked pool, and only an admin can end another caller's maintenance.
+	// Returns once the request is stored, or INVALID_ARGUMENT for a worker or TCP pool.
+	SetMaintenance(context.Context, *SetMaintenanceRequest) (*SetMaintenanceResponse, error)
 	// Returns a pool's recent autoscaling decisions and their inputs. Returns FAILED_PRECONDITION if
 	// the pool has no autoscaler.
 	GetAutoscaler(context.Context, *GetAutoscalerRequest) (*Autoscaler, error)
@@ -233,6 +254,9 @@ func (UnimplementedPoolServiceServer) ScalePool(context.Context, *ScalePoolReque
 }
 func (UnimplementedPoolServiceServer) RebalancePool(context.Context, *RebalancePoolRequest) (*RebalancePoolResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RebalancePool not implemented")
+}
+func (UnimplementedPoolServiceServer) SetMaintenance(context.Context, *SetMaintenanceRequest) (*SetMaintenanceResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SetMaintenance not implemented")
 }
 func (UnimplementedPoolServiceServer) GetAutoscaler(context.Context, *GetAutoscalerRequest) (*Autoscaler, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetAutoscaler not implemented")
@@ -372,6 +396,24 @@ func _PoolService_RebalancePool_Handler(srv interface{}, ctx context.Context, de
 	return interceptor(ctx, in, info, handler)
 }
 
+func _PoolService_SetMaintenance_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SetMaintenanceRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PoolServiceServer).SetMaintenance(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: PoolService_SetMaintenance_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PoolServiceServer).SetMaintenance(ctx, req.(*SetMaintenanceRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _PoolService_GetAutoscaler_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(GetAutoscalerRequest)
 	if err := dec(in); err != nil {
@@ -449,6 +491,10 @@ var PoolService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RebalancePool",
 			Handler:    _PoolService_RebalancePool_Handler,
+		},
+		{
+			MethodName: "SetMaintenance",
+			Handler:    _PoolService_SetMaintenance_Handler,
 		},
 		{
 			MethodName: "GetAutoscaler",

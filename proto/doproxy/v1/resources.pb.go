@@ -343,9 +343,12 @@ type Pool struct {
 	// Where clients reach the pool. The scheme is https if its host has or gets a certificate. Empty
 	// if it takes no requests of its own, or the address is unknown. Set only by GetStatus, and unset
 	// by older versions.
-	Url           *string `protobuf:"bytes,97,opt,name=url,proto3,oneof" json:"url,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Url *string `protobuf:"bytes,97,opt,name=url,proto3,oneof" json:"url,omitempty"`
+	// The maintenance that SetMaintenance began, if any. Clients also get the maintenance page while
+	// backend.maintenance.enabled is set.
+	ManualMaintenance *ManualMaintenance `protobuf:"bytes,98,opt,name=manual_maintenance,json=manualMaintenance,proto3" json:"manual_maintenance,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Pool) Reset() {
@@ -700,6 +703,68 @@ func (x *Pool) GetUrl() string {
 	return ""
 }
 
+func (x *Pool) GetManualMaintenance() *ManualMaintenance {
+	if x != nil {
+		return x.ManualMaintenance
+	}
+	return nil
+}
+
+// Maintenance that a caller began with SetMaintenance.
+type ManualMaintenance struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Who began it, such as "token:ci".
+	Caller string `protobuf:"bytes,1,opt,name=caller,proto3" json:"caller,omitempty"`
+	// When it began.
+	StartTime     *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ManualMaintenance) Reset() {
+	*x = ManualMaintenance{}
+	mi := &file_doproxy_v1_resources_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ManualMaintenance) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ManualMaintenance) ProtoMessage() {}
+
+func (x *ManualMaintenance) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_resources_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ManualMaintenance.ProtoReflect.Descriptor instead.
+func (*ManualMaintenance) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ManualMaintenance) GetCaller() string {
+	if x != nil {
+		return x.Caller
+	}
+	return ""
+}
+
+func (x *ManualMaintenance) GetStartTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StartTime
+	}
+	return nil
+}
+
 // Selects existing servers, which doproxy never creates, changes or deletes.
 type PoolMembers struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -713,7 +778,7 @@ type PoolMembers struct {
 
 func (x *PoolMembers) Reset() {
 	*x = PoolMembers{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[1]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -725,7 +790,7 @@ func (x *PoolMembers) String() string {
 func (*PoolMembers) ProtoMessage() {}
 
 func (x *PoolMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[1]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -738,7 +803,7 @@ func (x *PoolMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolMembers.ProtoReflect.Descriptor instead.
 func (*PoolMembers) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{1}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *PoolMembers) GetTag() string {
@@ -777,7 +842,7 @@ type PoolWarning struct {
 
 func (x *PoolWarning) Reset() {
 	*x = PoolWarning{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[2]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -789,7 +854,7 @@ func (x *PoolWarning) String() string {
 func (*PoolWarning) ProtoMessage() {}
 
 func (x *PoolWarning) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[2]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -802,7 +867,7 @@ func (x *PoolWarning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolWarning.ProtoReflect.Descriptor instead.
 func (*PoolWarning) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{2}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *PoolWarning) GetField() string {
@@ -881,7 +946,7 @@ type VariantStatus struct {
 
 func (x *VariantStatus) Reset() {
 	*x = VariantStatus{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[3]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -893,7 +958,7 @@ func (x *VariantStatus) String() string {
 func (*VariantStatus) ProtoMessage() {}
 
 func (x *VariantStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[3]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -906,7 +971,7 @@ func (x *VariantStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VariantStatus.ProtoReflect.Descriptor instead.
 func (*VariantStatus) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{3}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *VariantStatus) GetName() string {
@@ -1006,7 +1071,7 @@ type VariantRefusal struct {
 
 func (x *VariantRefusal) Reset() {
 	*x = VariantRefusal{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[4]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1018,7 +1083,7 @@ func (x *VariantRefusal) String() string {
 func (*VariantRefusal) ProtoMessage() {}
 
 func (x *VariantRefusal) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[4]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1031,7 +1096,7 @@ func (x *VariantRefusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VariantRefusal.ProtoReflect.Descriptor instead.
 func (*VariantRefusal) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{4}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *VariantRefusal) GetMessage() string {
@@ -1086,7 +1151,7 @@ type StagedBackend struct {
 
 func (x *StagedBackend) Reset() {
 	*x = StagedBackend{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[5]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1098,7 +1163,7 @@ func (x *StagedBackend) String() string {
 func (*StagedBackend) ProtoMessage() {}
 
 func (x *StagedBackend) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[5]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1111,7 +1176,7 @@ func (x *StagedBackend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedBackend.ProtoReflect.Descriptor instead.
 func (*StagedBackend) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{5}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *StagedBackend) GetNode() string {
@@ -1190,7 +1255,7 @@ type Template struct {
 
 func (x *Template) Reset() {
 	*x = Template{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[6]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1202,7 +1267,7 @@ func (x *Template) String() string {
 func (*Template) ProtoMessage() {}
 
 func (x *Template) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[6]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1215,7 +1280,7 @@ func (x *Template) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Template.ProtoReflect.Descriptor instead.
 func (*Template) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{6}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Template) GetRegion() string {
@@ -1378,7 +1443,7 @@ type Container struct {
 
 func (x *Container) Reset() {
 	*x = Container{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[7]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1390,7 +1455,7 @@ func (x *Container) String() string {
 func (*Container) ProtoMessage() {}
 
 func (x *Container) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[7]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1403,7 +1468,7 @@ func (x *Container) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Container.ProtoReflect.Descriptor instead.
 func (*Container) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{7}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Container) GetImage() string {
@@ -1563,7 +1628,7 @@ type HostScripts struct {
 
 func (x *HostScripts) Reset() {
 	*x = HostScripts{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[8]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1575,7 +1640,7 @@ func (x *HostScripts) String() string {
 func (*HostScripts) ProtoMessage() {}
 
 func (x *HostScripts) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[8]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1588,7 +1653,7 @@ func (x *HostScripts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostScripts.ProtoReflect.Descriptor instead.
 func (*HostScripts) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{8}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *HostScripts) GetSetup() string {
@@ -1634,7 +1699,7 @@ type Job struct {
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[9]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1646,7 +1711,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[9]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1659,7 +1724,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{9}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Job) GetName() string {
@@ -1713,7 +1778,7 @@ type Registry struct {
 
 func (x *Registry) Reset() {
 	*x = Registry{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[10]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1725,7 +1790,7 @@ func (x *Registry) String() string {
 func (*Registry) ProtoMessage() {}
 
 func (x *Registry) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[10]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1738,7 +1803,7 @@ func (x *Registry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Registry.ProtoReflect.Descriptor instead.
 func (*Registry) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{10}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Registry) GetServer() string {
@@ -1809,7 +1874,7 @@ type Variant struct {
 
 func (x *Variant) Reset() {
 	*x = Variant{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[11]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1821,7 +1886,7 @@ func (x *Variant) String() string {
 func (*Variant) ProtoMessage() {}
 
 func (x *Variant) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[11]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1834,7 +1899,7 @@ func (x *Variant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Variant.ProtoReflect.Descriptor instead.
 func (*Variant) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{11}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Variant) GetName() string {
@@ -2079,7 +2144,7 @@ type Backend struct {
 
 func (x *Backend) Reset() {
 	*x = Backend{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[12]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2091,7 +2156,7 @@ func (x *Backend) String() string {
 func (*Backend) ProtoMessage() {}
 
 func (x *Backend) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[12]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2104,7 +2169,7 @@ func (x *Backend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backend.ProtoReflect.Descriptor instead.
 func (*Backend) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{12}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Backend) GetPort() uint32 {
@@ -2496,7 +2561,7 @@ type Rule struct {
 
 func (x *Rule) Reset() {
 	*x = Rule{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[13]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2508,7 +2573,7 @@ func (x *Rule) String() string {
 func (*Rule) ProtoMessage() {}
 
 func (x *Rule) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[13]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2521,7 +2586,7 @@ func (x *Rule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rule.ProtoReflect.Descriptor instead.
 func (*Rule) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{13}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Rule) GetHost() string {
@@ -2661,7 +2726,7 @@ type FixedResponse struct {
 
 func (x *FixedResponse) Reset() {
 	*x = FixedResponse{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[14]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2673,7 +2738,7 @@ func (x *FixedResponse) String() string {
 func (*FixedResponse) ProtoMessage() {}
 
 func (x *FixedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[14]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2686,7 +2751,7 @@ func (x *FixedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixedResponse.ProtoReflect.Descriptor instead.
 func (*FixedResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{14}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *FixedResponse) GetStatus() int32 {
@@ -2736,7 +2801,7 @@ type Cors struct {
 
 func (x *Cors) Reset() {
 	*x = Cors{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[15]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2748,7 +2813,7 @@ func (x *Cors) String() string {
 func (*Cors) ProtoMessage() {}
 
 func (x *Cors) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[15]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2761,7 +2826,7 @@ func (x *Cors) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cors.ProtoReflect.Descriptor instead.
 func (*Cors) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{15}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Cors) GetAllowOrigins() []string {
@@ -2826,7 +2891,7 @@ type SplitTarget struct {
 
 func (x *SplitTarget) Reset() {
 	*x = SplitTarget{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[16]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2838,7 +2903,7 @@ func (x *SplitTarget) String() string {
 func (*SplitTarget) ProtoMessage() {}
 
 func (x *SplitTarget) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[16]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2851,7 +2916,7 @@ func (x *SplitTarget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitTarget.ProtoReflect.Descriptor instead.
 func (*SplitTarget) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{16}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SplitTarget) GetPool() string {
@@ -2908,7 +2973,7 @@ type Route struct {
 
 func (x *Route) Reset() {
 	*x = Route{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[17]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2920,7 +2985,7 @@ func (x *Route) String() string {
 func (*Route) ProtoMessage() {}
 
 func (x *Route) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[17]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2933,7 +2998,7 @@ func (x *Route) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Route.ProtoReflect.Descriptor instead.
 func (*Route) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{17}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Route) GetHost() string {
@@ -3006,7 +3071,7 @@ type RequestMatch struct {
 
 func (x *RequestMatch) Reset() {
 	*x = RequestMatch{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[18]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3018,7 +3083,7 @@ func (x *RequestMatch) String() string {
 func (*RequestMatch) ProtoMessage() {}
 
 func (x *RequestMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[18]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3031,7 +3096,7 @@ func (x *RequestMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestMatch.ProtoReflect.Descriptor instead.
 func (*RequestMatch) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{18}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RequestMatch) GetMethods() []string {
@@ -3095,7 +3160,7 @@ type AccessRule struct {
 
 func (x *AccessRule) Reset() {
 	*x = AccessRule{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[19]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3107,7 +3172,7 @@ func (x *AccessRule) String() string {
 func (*AccessRule) ProtoMessage() {}
 
 func (x *AccessRule) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[19]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3120,7 +3185,7 @@ func (x *AccessRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessRule.ProtoReflect.Descriptor instead.
 func (*AccessRule) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{19}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *AccessRule) GetPath() string {
@@ -3203,7 +3268,7 @@ type Redirect struct {
 
 func (x *Redirect) Reset() {
 	*x = Redirect{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[20]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3215,7 +3280,7 @@ func (x *Redirect) String() string {
 func (*Redirect) ProtoMessage() {}
 
 func (x *Redirect) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[20]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3228,7 +3293,7 @@ func (x *Redirect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Redirect.ProtoReflect.Descriptor instead.
 func (*Redirect) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{20}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Redirect) GetHost() string {
@@ -3291,7 +3356,7 @@ type CookieOptions struct {
 
 func (x *CookieOptions) Reset() {
 	*x = CookieOptions{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[21]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3303,7 +3368,7 @@ func (x *CookieOptions) String() string {
 func (*CookieOptions) ProtoMessage() {}
 
 func (x *CookieOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[21]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3316,7 +3381,7 @@ func (x *CookieOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CookieOptions.ProtoReflect.Descriptor instead.
 func (*CookieOptions) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{21}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CookieOptions) GetMaxAge() *durationpb.Duration {
@@ -3360,7 +3425,7 @@ type Maintenance struct {
 
 func (x *Maintenance) Reset() {
 	*x = Maintenance{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3372,7 +3437,7 @@ func (x *Maintenance) String() string {
 func (*Maintenance) ProtoMessage() {}
 
 func (x *Maintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[22]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3385,7 +3450,7 @@ func (x *Maintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Maintenance.ProtoReflect.Descriptor instead.
 func (*Maintenance) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{22}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Maintenance) GetEnabled() bool {
@@ -3436,7 +3501,7 @@ type RateLimit struct {
 
 func (x *RateLimit) Reset() {
 	*x = RateLimit{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3448,7 +3513,7 @@ func (x *RateLimit) String() string {
 func (*RateLimit) ProtoMessage() {}
 
 func (x *RateLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[23]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3461,7 +3526,7 @@ func (x *RateLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RateLimit.ProtoReflect.Descriptor instead.
 func (*RateLimit) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{23}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RateLimit) GetRequests() int32 {
@@ -3504,7 +3569,7 @@ type BackendTls struct {
 
 func (x *BackendTls) Reset() {
 	*x = BackendTls{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3516,7 +3581,7 @@ func (x *BackendTls) String() string {
 func (*BackendTls) ProtoMessage() {}
 
 func (x *BackendTls) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[24]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3529,7 +3594,7 @@ func (x *BackendTls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackendTls.ProtoReflect.Descriptor instead.
 func (*BackendTls) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{24}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *BackendTls) GetCa() string {
@@ -3593,7 +3658,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3605,7 +3670,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[25]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3618,7 +3683,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{25}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Policy) GetBootDeadline() *durationpb.Duration {
@@ -3687,7 +3752,7 @@ type MaintenanceWindow struct {
 
 func (x *MaintenanceWindow) Reset() {
 	*x = MaintenanceWindow{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3699,7 +3764,7 @@ func (x *MaintenanceWindow) String() string {
 func (*MaintenanceWindow) ProtoMessage() {}
 
 func (x *MaintenanceWindow) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[26]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3712,7 +3777,7 @@ func (x *MaintenanceWindow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaintenanceWindow.ProtoReflect.Descriptor instead.
 func (*MaintenanceWindow) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{26}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *MaintenanceWindow) GetCron() string {
@@ -3763,7 +3828,7 @@ type CreateBackoff struct {
 
 func (x *CreateBackoff) Reset() {
 	*x = CreateBackoff{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3775,7 +3840,7 @@ func (x *CreateBackoff) String() string {
 func (*CreateBackoff) ProtoMessage() {}
 
 func (x *CreateBackoff) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[27]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3788,7 +3853,7 @@ func (x *CreateBackoff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateBackoff.ProtoReflect.Descriptor instead.
 func (*CreateBackoff) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{27}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CreateBackoff) GetMessage() string {
@@ -3853,7 +3918,7 @@ type LaggingNode struct {
 
 func (x *LaggingNode) Reset() {
 	*x = LaggingNode{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3865,7 +3930,7 @@ func (x *LaggingNode) String() string {
 func (*LaggingNode) ProtoMessage() {}
 
 func (x *LaggingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[28]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3878,7 +3943,7 @@ func (x *LaggingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaggingNode.ProtoReflect.Descriptor instead.
 func (*LaggingNode) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{28}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *LaggingNode) GetNode() string {
@@ -3977,7 +4042,7 @@ type Droplet struct {
 
 func (x *Droplet) Reset() {
 	*x = Droplet{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3989,7 +4054,7 @@ func (x *Droplet) String() string {
 func (*Droplet) ProtoMessage() {}
 
 func (x *Droplet) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[29]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4002,7 +4067,7 @@ func (x *Droplet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Droplet.ProtoReflect.Descriptor instead.
 func (*Droplet) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{29}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Droplet) GetName() string {
@@ -4261,7 +4326,7 @@ type Ejection struct {
 
 func (x *Ejection) Reset() {
 	*x = Ejection{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4273,7 +4338,7 @@ func (x *Ejection) String() string {
 func (*Ejection) ProtoMessage() {}
 
 func (x *Ejection) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[30]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4286,7 +4351,7 @@ func (x *Ejection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ejection.ProtoReflect.Descriptor instead.
 func (*Ejection) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{30}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Ejection) GetStartTime() *timestamppb.Timestamp {
@@ -4338,7 +4403,7 @@ type ServerHealth struct {
 
 func (x *ServerHealth) Reset() {
 	*x = ServerHealth{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4350,7 +4415,7 @@ func (x *ServerHealth) String() string {
 func (*ServerHealth) ProtoMessage() {}
 
 func (x *ServerHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[31]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4363,7 +4428,7 @@ func (x *ServerHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerHealth.ProtoReflect.Descriptor instead.
 func (*ServerHealth) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{31}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ServerHealth) GetNode() string {
@@ -4482,7 +4547,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4494,7 +4559,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[32]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4507,7 +4572,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{32}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Node) GetName() string {
@@ -4767,7 +4832,7 @@ type RegionHealth struct {
 
 func (x *RegionHealth) Reset() {
 	*x = RegionHealth{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4779,7 +4844,7 @@ func (x *RegionHealth) String() string {
 func (*RegionHealth) ProtoMessage() {}
 
 func (x *RegionHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[33]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4792,7 +4857,7 @@ func (x *RegionHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionHealth.ProtoReflect.Descriptor instead.
 func (*RegionHealth) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{33}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *RegionHealth) GetPool() string {
@@ -4861,7 +4926,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4873,7 +4938,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[34]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4886,7 +4951,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{34}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Condition) GetKey() string {
@@ -4977,7 +5042,7 @@ type Diagnosis struct {
 
 func (x *Diagnosis) Reset() {
 	*x = Diagnosis{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4989,7 +5054,7 @@ func (x *Diagnosis) String() string {
 func (*Diagnosis) ProtoMessage() {}
 
 func (x *Diagnosis) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[35]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5002,7 +5067,7 @@ func (x *Diagnosis) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Diagnosis.ProtoReflect.Descriptor instead.
 func (*Diagnosis) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{35}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Diagnosis) GetProblems() []*Problem {
@@ -5032,7 +5097,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5044,7 +5109,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[36]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5057,7 +5122,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{36}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Problem) GetCondition() *Condition {
@@ -5115,7 +5180,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5127,7 +5192,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[37]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5140,7 +5205,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{37}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Event) GetId() string {
@@ -5237,7 +5302,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5249,7 +5314,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[38]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5262,7 +5327,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{38}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Settings) GetName() string {
@@ -5366,7 +5431,7 @@ type Backups struct {
 
 func (x *Backups) Reset() {
 	*x = Backups{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5378,7 +5443,7 @@ func (x *Backups) String() string {
 func (*Backups) ProtoMessage() {}
 
 func (x *Backups) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[39]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5391,7 +5456,7 @@ func (x *Backups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backups.ProtoReflect.Descriptor instead.
 func (*Backups) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{39}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Backups) GetUrl() string {
@@ -5458,7 +5523,7 @@ type SettingsWarning struct {
 
 func (x *SettingsWarning) Reset() {
 	*x = SettingsWarning{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5470,7 +5535,7 @@ func (x *SettingsWarning) String() string {
 func (*SettingsWarning) ProtoMessage() {}
 
 func (x *SettingsWarning) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[40]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5483,7 +5548,7 @@ func (x *SettingsWarning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsWarning.ProtoReflect.Descriptor instead.
 func (*SettingsWarning) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{40}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *SettingsWarning) GetField() string {
@@ -5545,7 +5610,7 @@ type LoadBalancers struct {
 
 func (x *LoadBalancers) Reset() {
 	*x = LoadBalancers{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5557,7 +5622,7 @@ func (x *LoadBalancers) String() string {
 func (*LoadBalancers) ProtoMessage() {}
 
 func (x *LoadBalancers) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[41]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5570,7 +5635,7 @@ func (x *LoadBalancers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadBalancers.ProtoReflect.Descriptor instead.
 func (*LoadBalancers) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{41}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *LoadBalancers) GetCount() int32 {
@@ -5660,7 +5725,7 @@ type Defaults struct {
 
 func (x *Defaults) Reset() {
 	*x = Defaults{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5672,7 +5737,7 @@ func (x *Defaults) String() string {
 func (*Defaults) ProtoMessage() {}
 
 func (x *Defaults) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[42]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5685,7 +5750,7 @@ func (x *Defaults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Defaults.ProtoReflect.Descriptor instead.
 func (*Defaults) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{42}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Defaults) GetSshKeys() []string {
@@ -5715,7 +5780,7 @@ type FirewallSettings struct {
 
 func (x *FirewallSettings) Reset() {
 	*x = FirewallSettings{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5727,7 +5792,7 @@ func (x *FirewallSettings) String() string {
 func (*FirewallSettings) ProtoMessage() {}
 
 func (x *FirewallSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[43]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5740,7 +5805,7 @@ func (x *FirewallSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FirewallSettings.ProtoReflect.Descriptor instead.
 func (*FirewallSettings) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{43}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *FirewallSettings) GetManaged() bool {
@@ -5761,7 +5826,7 @@ type PoolFirewall struct {
 
 func (x *PoolFirewall) Reset() {
 	*x = PoolFirewall{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[44]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5773,7 +5838,7 @@ func (x *PoolFirewall) String() string {
 func (*PoolFirewall) ProtoMessage() {}
 
 func (x *PoolFirewall) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[44]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5786,7 +5851,7 @@ func (x *PoolFirewall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolFirewall.ProtoReflect.Descriptor instead.
 func (*PoolFirewall) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{44}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *PoolFirewall) GetInbound() []*InboundRule {
@@ -5812,7 +5877,7 @@ type InboundRule struct {
 
 func (x *InboundRule) Reset() {
 	*x = InboundRule{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[45]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5824,7 +5889,7 @@ func (x *InboundRule) String() string {
 func (*InboundRule) ProtoMessage() {}
 
 func (x *InboundRule) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[45]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5837,7 +5902,7 @@ func (x *InboundRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InboundRule.ProtoReflect.Descriptor instead.
 func (*InboundRule) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{45}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *InboundRule) GetProtocol() string {
@@ -5886,7 +5951,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[46]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5898,7 +5963,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[46]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5911,7 +5976,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{46}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Limits) GetDroplets() int32 {
@@ -6008,7 +6073,7 @@ type Ingress struct {
 
 func (x *Ingress) Reset() {
 	*x = Ingress{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[47]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6020,7 +6085,7 @@ func (x *Ingress) String() string {
 func (*Ingress) ProtoMessage() {}
 
 func (x *Ingress) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[47]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6033,7 +6098,7 @@ func (x *Ingress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ingress.ProtoReflect.Descriptor instead.
 func (*Ingress) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{47}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Ingress) GetReservedIps() []string {
@@ -6187,7 +6252,7 @@ type Https struct {
 
 func (x *Https) Reset() {
 	*x = Https{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[48]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6199,7 +6264,7 @@ func (x *Https) String() string {
 func (*Https) ProtoMessage() {}
 
 func (x *Https) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[48]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6212,7 +6277,7 @@ func (x *Https) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Https.ProtoReflect.Descriptor instead.
 func (*Https) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{48}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Https) GetEmail() string {
@@ -6314,7 +6379,7 @@ type Notifications struct {
 
 func (x *Notifications) Reset() {
 	*x = Notifications{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[49]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6326,7 +6391,7 @@ func (x *Notifications) String() string {
 func (*Notifications) ProtoMessage() {}
 
 func (x *Notifications) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[49]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6339,7 +6404,7 @@ func (x *Notifications) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notifications.ProtoReflect.Descriptor instead.
 func (*Notifications) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{49}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Notifications) GetWebhooks() []*Webhook {
@@ -6400,7 +6465,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[50]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6412,7 +6477,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[50]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6425,7 +6490,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{50}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Webhook) GetName() string {
@@ -6551,7 +6616,7 @@ type SiteCertificate struct {
 
 func (x *SiteCertificate) Reset() {
 	*x = SiteCertificate{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[51]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6563,7 +6628,7 @@ func (x *SiteCertificate) String() string {
 func (*SiteCertificate) ProtoMessage() {}
 
 func (x *SiteCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[51]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6576,7 +6641,7 @@ func (x *SiteCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteCertificate.ProtoReflect.Descriptor instead.
 func (*SiteCertificate) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{51}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *SiteCertificate) GetHost() string {
@@ -6716,7 +6781,7 @@ type DnsName struct {
 
 func (x *DnsName) Reset() {
 	*x = DnsName{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[52]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6728,7 +6793,7 @@ func (x *DnsName) String() string {
 func (*DnsName) ProtoMessage() {}
 
 func (x *DnsName) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[52]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6741,7 +6806,7 @@ func (x *DnsName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsName.ProtoReflect.Descriptor instead.
 func (*DnsName) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{52}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *DnsName) GetDomain() string {
@@ -6796,7 +6861,7 @@ type ReservedIp struct {
 
 func (x *ReservedIp) Reset() {
 	*x = ReservedIp{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[53]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6808,7 +6873,7 @@ func (x *ReservedIp) String() string {
 func (*ReservedIp) ProtoMessage() {}
 
 func (x *ReservedIp) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[53]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6821,7 +6886,7 @@ func (x *ReservedIp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReservedIp.ProtoReflect.Descriptor instead.
 func (*ReservedIp) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{53}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ReservedIp) GetName() string {
@@ -6919,7 +6984,7 @@ type DnsRecord struct {
 
 func (x *DnsRecord) Reset() {
 	*x = DnsRecord{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[54]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6931,7 +6996,7 @@ func (x *DnsRecord) String() string {
 func (*DnsRecord) ProtoMessage() {}
 
 func (x *DnsRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[54]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6944,7 +7009,7 @@ func (x *DnsRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DnsRecord.ProtoReflect.Descriptor instead.
 func (*DnsRecord) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{54}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *DnsRecord) GetFqdn() string {
@@ -7026,7 +7091,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[55]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7038,7 +7103,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[55]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7051,7 +7116,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{55}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Usage) GetDroplets() int32 {
@@ -7122,7 +7187,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[56]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7134,7 +7199,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[56]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7147,7 +7212,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{56}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Difference) GetType() string {
@@ -7215,7 +7280,7 @@ type Forecast struct {
 
 func (x *Forecast) Reset() {
 	*x = Forecast{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[57]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7227,7 +7292,7 @@ func (x *Forecast) String() string {
 func (*Forecast) ProtoMessage() {}
 
 func (x *Forecast) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[57]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7240,7 +7305,7 @@ func (x *Forecast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forecast.ProtoReflect.Descriptor instead.
 func (*Forecast) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{57}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Forecast) GetCreates() []string {
@@ -7336,7 +7401,7 @@ type VariantForecast struct {
 
 func (x *VariantForecast) Reset() {
 	*x = VariantForecast{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[58]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7348,7 +7413,7 @@ func (x *VariantForecast) String() string {
 func (*VariantForecast) ProtoMessage() {}
 
 func (x *VariantForecast) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[58]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7361,7 +7426,7 @@ func (x *VariantForecast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VariantForecast.ProtoReflect.Descriptor instead.
 func (*VariantForecast) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{58}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *VariantForecast) GetName() string {
@@ -7428,7 +7493,7 @@ type Pause struct {
 
 func (x *Pause) Reset() {
 	*x = Pause{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[59]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7440,7 +7505,7 @@ func (x *Pause) String() string {
 func (*Pause) ProtoMessage() {}
 
 func (x *Pause) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[59]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7453,7 +7518,7 @@ func (x *Pause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pause.ProtoReflect.Descriptor instead.
 func (*Pause) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{59}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Pause) GetStartTime() *timestamppb.Timestamp {
@@ -7492,7 +7557,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_doproxy_v1_resources_proto_msgTypes[60]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7504,7 +7569,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_resources_proto_msgTypes[60]
+	mi := &file_doproxy_v1_resources_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7517,7 +7582,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{60}
+	return file_doproxy_v1_resources_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *FieldChange) GetField() string {
@@ -7546,7 +7611,7 @@ var File_doproxy_v1_resources_proto protoreflect.FileDescriptor
 const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\n" +
 	"\x1adoproxy/v1/resources.proto\x12\n" +
-	"doproxy.v1\x1a\x1cdoproxy/v1/autoscaling.proto\x1a\x18doproxy/v1/rollout.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x19google/api/resource.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xb7\x13\n" +
+	"doproxy.v1\x1a\x1cdoproxy/v1/autoscaling.proto\x1a\x18doproxy/v1/rollout.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x19google/api/resource.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x8a\x14\n" +
 	"\x04Pool\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\bR\x04name\x12/\n" +
 	"\x0fhostname_prefix\x18\x02 \x01(\tB\x06\xe0A\x01\xe0A\x05R\x0ehostnamePrefix\x12\"\n" +
@@ -7598,7 +7663,8 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\toperation\x18R \x01(\tB\x03\xe0A\x03H\x01R\toperation\x88\x01\x01\x12C\n" +
 	"\x19steady_cost_hourly_micros\x18Z \x01(\x03B\x03\xe0A\x03H\x02R\x16steadyCostHourlyMicros\x88\x01\x01\x12=\n" +
 	"\tdiagnosis\x18[ \x01(\v2\x15.doproxy.v1.DiagnosisB\x03\xe0A\x03H\x03R\tdiagnosis\x88\x01\x01\x12\x1a\n" +
-	"\x03url\x18a \x01(\tB\x03\xe0A\x03H\x04R\x03url\x88\x01\x01:,\xeaA)\n" +
+	"\x03url\x18a \x01(\tB\x03\xe0A\x03H\x04R\x03url\x88\x01\x01\x12Q\n" +
+	"\x12manual_maintenance\x18b \x01(\v2\x1d.doproxy.v1.ManualMaintenanceB\x03\xe0A\x03R\x11manualMaintenance:,\xeaA)\n" +
 	"\fdoproxy/Pool\x12\fpools/{pool}*\x05pools2\x04poolB\n" +
 	"\n" +
 	"\b_desiredB\f\n" +
@@ -7607,7 +7673,11 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x1a_steady_cost_hourly_microsB\f\n" +
 	"\n" +
 	"_diagnosisB\x06\n" +
-	"\x04_url\"G\n" +
+	"\x04_url\"f\n" +
+	"\x11ManualMaintenance\x12\x16\n" +
+	"\x06caller\x18\x01 \x01(\tR\x06caller\x129\n" +
+	"\n" +
+	"start_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\"G\n" +
 	"\vPoolMembers\x12\x15\n" +
 	"\x03tag\x18\x01 \x01(\tB\x03\xe0A\x01R\x03tag\x12!\n" +
 	"\taddresses\x18\x02 \x03(\tB\x03\xe0A\x01R\taddresses\"\xef\x01\n" +
@@ -8387,255 +8457,258 @@ func file_doproxy_v1_resources_proto_rawDescGZIP() []byte {
 }
 
 var file_doproxy_v1_resources_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_doproxy_v1_resources_proto_msgTypes = make([]protoimpl.MessageInfo, 78)
+var file_doproxy_v1_resources_proto_msgTypes = make([]protoimpl.MessageInfo, 79)
 var file_doproxy_v1_resources_proto_goTypes = []any{
 	(Phase)(0),                    // 0: doproxy.v1.Phase
 	(Severity)(0),                 // 1: doproxy.v1.Severity
 	(WebhookFormat)(0),            // 2: doproxy.v1.WebhookFormat
 	(*Pool)(nil),                  // 3: doproxy.v1.Pool
-	(*PoolMembers)(nil),           // 4: doproxy.v1.PoolMembers
-	(*PoolWarning)(nil),           // 5: doproxy.v1.PoolWarning
-	(*VariantStatus)(nil),         // 6: doproxy.v1.VariantStatus
-	(*VariantRefusal)(nil),        // 7: doproxy.v1.VariantRefusal
-	(*StagedBackend)(nil),         // 8: doproxy.v1.StagedBackend
-	(*Template)(nil),              // 9: doproxy.v1.Template
-	(*Container)(nil),             // 10: doproxy.v1.Container
-	(*HostScripts)(nil),           // 11: doproxy.v1.HostScripts
-	(*Job)(nil),                   // 12: doproxy.v1.Job
-	(*Registry)(nil),              // 13: doproxy.v1.Registry
-	(*Variant)(nil),               // 14: doproxy.v1.Variant
-	(*Backend)(nil),               // 15: doproxy.v1.Backend
-	(*Rule)(nil),                  // 16: doproxy.v1.Rule
-	(*FixedResponse)(nil),         // 17: doproxy.v1.FixedResponse
-	(*Cors)(nil),                  // 18: doproxy.v1.Cors
-	(*SplitTarget)(nil),           // 19: doproxy.v1.SplitTarget
-	(*Route)(nil),                 // 20: doproxy.v1.Route
-	(*RequestMatch)(nil),          // 21: doproxy.v1.RequestMatch
-	(*AccessRule)(nil),            // 22: doproxy.v1.AccessRule
-	(*Redirect)(nil),              // 23: doproxy.v1.Redirect
-	(*CookieOptions)(nil),         // 24: doproxy.v1.CookieOptions
-	(*Maintenance)(nil),           // 25: doproxy.v1.Maintenance
-	(*RateLimit)(nil),             // 26: doproxy.v1.RateLimit
-	(*BackendTls)(nil),            // 27: doproxy.v1.BackendTls
-	(*Policy)(nil),                // 28: doproxy.v1.Policy
-	(*MaintenanceWindow)(nil),     // 29: doproxy.v1.MaintenanceWindow
-	(*CreateBackoff)(nil),         // 30: doproxy.v1.CreateBackoff
-	(*LaggingNode)(nil),           // 31: doproxy.v1.LaggingNode
-	(*Droplet)(nil),               // 32: doproxy.v1.Droplet
-	(*Ejection)(nil),              // 33: doproxy.v1.Ejection
-	(*ServerHealth)(nil),          // 34: doproxy.v1.ServerHealth
-	(*Node)(nil),                  // 35: doproxy.v1.Node
-	(*RegionHealth)(nil),          // 36: doproxy.v1.RegionHealth
-	(*Condition)(nil),             // 37: doproxy.v1.Condition
-	(*Diagnosis)(nil),             // 38: doproxy.v1.Diagnosis
-	(*Problem)(nil),               // 39: doproxy.v1.Problem
-	(*Event)(nil),                 // 40: doproxy.v1.Event
-	(*Settings)(nil),              // 41: doproxy.v1.Settings
-	(*Backups)(nil),               // 42: doproxy.v1.Backups
-	(*SettingsWarning)(nil),       // 43: doproxy.v1.SettingsWarning
-	(*LoadBalancers)(nil),         // 44: doproxy.v1.LoadBalancers
-	(*Defaults)(nil),              // 45: doproxy.v1.Defaults
-	(*FirewallSettings)(nil),      // 46: doproxy.v1.FirewallSettings
-	(*PoolFirewall)(nil),          // 47: doproxy.v1.PoolFirewall
-	(*InboundRule)(nil),           // 48: doproxy.v1.InboundRule
-	(*Limits)(nil),                // 49: doproxy.v1.Limits
-	(*Ingress)(nil),               // 50: doproxy.v1.Ingress
-	(*Https)(nil),                 // 51: doproxy.v1.Https
-	(*Notifications)(nil),         // 52: doproxy.v1.Notifications
-	(*Webhook)(nil),               // 53: doproxy.v1.Webhook
-	(*SiteCertificate)(nil),       // 54: doproxy.v1.SiteCertificate
-	(*DnsName)(nil),               // 55: doproxy.v1.DnsName
-	(*ReservedIp)(nil),            // 56: doproxy.v1.ReservedIp
-	(*DnsRecord)(nil),             // 57: doproxy.v1.DnsRecord
-	(*Usage)(nil),                 // 58: doproxy.v1.Usage
-	(*Difference)(nil),            // 59: doproxy.v1.Difference
-	(*Forecast)(nil),              // 60: doproxy.v1.Forecast
-	(*VariantForecast)(nil),       // 61: doproxy.v1.VariantForecast
-	(*Pause)(nil),                 // 62: doproxy.v1.Pause
-	(*FieldChange)(nil),           // 63: doproxy.v1.FieldChange
-	nil,                           // 64: doproxy.v1.Container.EnvEntry
-	nil,                           // 65: doproxy.v1.Container.SecretsEntry
-	nil,                           // 66: doproxy.v1.Backend.VariablesEntry
-	nil,                           // 67: doproxy.v1.Backend.RequestHeadersEntry
-	nil,                           // 68: doproxy.v1.Backend.ResponseHeadersEntry
-	nil,                           // 69: doproxy.v1.Backend.RequestHeadersFromEntry
-	nil,                           // 70: doproxy.v1.Rule.RequestHeadersEntry
-	nil,                           // 71: doproxy.v1.Rule.ResponseHeadersEntry
-	nil,                           // 72: doproxy.v1.Rule.AddResponseHeadersEntry
-	nil,                           // 73: doproxy.v1.Rule.DefaultResponseHeadersEntry
-	nil,                           // 74: doproxy.v1.RequestMatch.HeadersEntry
-	nil,                           // 75: doproxy.v1.RequestMatch.HeadersContainEntry
-	nil,                           // 76: doproxy.v1.RequestMatch.QueryEntry
-	nil,                           // 77: doproxy.v1.AccessRule.BasicAuthEntry
-	nil,                           // 78: doproxy.v1.Condition.ParametersEntry
-	nil,                           // 79: doproxy.v1.Event.ParametersEntry
-	nil,                           // 80: doproxy.v1.Webhook.HeadersEntry
-	(*timestamppb.Timestamp)(nil), // 81: google.protobuf.Timestamp
-	(*Autoscaling)(nil),           // 82: doproxy.v1.Autoscaling
-	(*SizeOverride)(nil),          // 83: doproxy.v1.SizeOverride
-	(*ScalingDecision)(nil),       // 84: doproxy.v1.ScalingDecision
-	(*Healing)(nil),               // 85: doproxy.v1.Healing
-	(*RolloutPolicy)(nil),         // 86: doproxy.v1.RolloutPolicy
-	(*Rollout)(nil),               // 87: doproxy.v1.Rollout
-	(*StartFailure)(nil),          // 88: doproxy.v1.StartFailure
-	(*durationpb.Duration)(nil),   // 89: google.protobuf.Duration
-	(*AutoscalerForecast)(nil),    // 90: doproxy.v1.AutoscalerForecast
-	(*RolloutForecast)(nil),       // 91: doproxy.v1.RolloutForecast
+	(*ManualMaintenance)(nil),     // 4: doproxy.v1.ManualMaintenance
+	(*PoolMembers)(nil),           // 5: doproxy.v1.PoolMembers
+	(*PoolWarning)(nil),           // 6: doproxy.v1.PoolWarning
+	(*VariantStatus)(nil),         // 7: doproxy.v1.VariantStatus
+	(*VariantRefusal)(nil),        // 8: doproxy.v1.VariantRefusal
+	(*StagedBackend)(nil),         // 9: doproxy.v1.StagedBackend
+	(*Template)(nil),              // 10: doproxy.v1.Template
+	(*Container)(nil),             // 11: doproxy.v1.Container
+	(*HostScripts)(nil),           // 12: doproxy.v1.HostScripts
+	(*Job)(nil),                   // 13: doproxy.v1.Job
+	(*Registry)(nil),              // 14: doproxy.v1.Registry
+	(*Variant)(nil),               // 15: doproxy.v1.Variant
+	(*Backend)(nil),               // 16: doproxy.v1.Backend
+	(*Rule)(nil),                  // 17: doproxy.v1.Rule
+	(*FixedResponse)(nil),         // 18: doproxy.v1.FixedResponse
+	(*Cors)(nil),                  // 19: doproxy.v1.Cors
+	(*SplitTarget)(nil),           // 20: doproxy.v1.SplitTarget
+	(*Route)(nil),                 // 21: doproxy.v1.Route
+	(*RequestMatch)(nil),          // 22: doproxy.v1.RequestMatch
+	(*AccessRule)(nil),            // 23: doproxy.v1.AccessRule
+	(*Redirect)(nil),              // 24: doproxy.v1.Redirect
+	(*CookieOptions)(nil),         // 25: doproxy.v1.CookieOptions
+	(*Maintenance)(nil),           // 26: doproxy.v1.Maintenance
+	(*RateLimit)(nil),             // 27: doproxy.v1.RateLimit
+	(*BackendTls)(nil),            // 28: doproxy.v1.BackendTls
+	(*Policy)(nil),                // 29: doproxy.v1.Policy
+	(*MaintenanceWindow)(nil),     // 30: doproxy.v1.MaintenanceWindow
+	(*CreateBackoff)(nil),         // 31: doproxy.v1.CreateBackoff
+	(*LaggingNode)(nil),           // 32: doproxy.v1.LaggingNode
+	(*Droplet)(nil),               // 33: doproxy.v1.Droplet
+	(*Ejection)(nil),              // 34: doproxy.v1.Ejection
+	(*ServerHealth)(nil),          // 35: doproxy.v1.ServerHealth
+	(*Node)(nil),                  // 36: doproxy.v1.Node
+	(*RegionHealth)(nil),          // 37: doproxy.v1.RegionHealth
+	(*Condition)(nil),             // 38: doproxy.v1.Condition
+	(*Diagnosis)(nil),             // 39: doproxy.v1.Diagnosis
+	(*Problem)(nil),               // 40: doproxy.v1.Problem
+	(*Event)(nil),                 // 41: doproxy.v1.Event
+	(*Settings)(nil),              // 42: doproxy.v1.Settings
+	(*Backups)(nil),               // 43: doproxy.v1.Backups
+	(*SettingsWarning)(nil),       // 44: doproxy.v1.SettingsWarning
+	(*LoadBalancers)(nil),         // 45: doproxy.v1.LoadBalancers
+	(*Defaults)(nil),              // 46: doproxy.v1.Defaults
+	(*FirewallSettings)(nil),      // 47: doproxy.v1.FirewallSettings
+	(*PoolFirewall)(nil),          // 48: doproxy.v1.PoolFirewall
+	(*InboundRule)(nil),           // 49: doproxy.v1.InboundRule
+	(*Limits)(nil),                // 50: doproxy.v1.Limits
+	(*Ingress)(nil),               // 51: doproxy.v1.Ingress
+	(*Https)(nil),                 // 52: doproxy.v1.Https
+	(*Notifications)(nil),         // 53: doproxy.v1.Notifications
+	(*Webhook)(nil),               // 54: doproxy.v1.Webhook
+	(*SiteCertificate)(nil),       // 55: doproxy.v1.SiteCertificate
+	(*DnsName)(nil),               // 56: doproxy.v1.DnsName
+	(*ReservedIp)(nil),            // 57: doproxy.v1.ReservedIp
+	(*DnsRecord)(nil),             // 58: doproxy.v1.DnsRecord
+	(*Usage)(nil),                 // 59: doproxy.v1.Usage
+	(*Difference)(nil),            // 60: doproxy.v1.Difference
+	(*Forecast)(nil),              // 61: doproxy.v1.Forecast
+	(*VariantForecast)(nil),       // 62: doproxy.v1.VariantForecast
+	(*Pause)(nil),                 // 63: doproxy.v1.Pause
+	(*FieldChange)(nil),           // 64: doproxy.v1.FieldChange
+	nil,                           // 65: doproxy.v1.Container.EnvEntry
+	nil,                           // 66: doproxy.v1.Container.SecretsEntry
+	nil,                           // 67: doproxy.v1.Backend.VariablesEntry
+	nil,                           // 68: doproxy.v1.Backend.RequestHeadersEntry
+	nil,                           // 69: doproxy.v1.Backend.ResponseHeadersEntry
+	nil,                           // 70: doproxy.v1.Backend.RequestHeadersFromEntry
+	nil,                           // 71: doproxy.v1.Rule.RequestHeadersEntry
+	nil,                           // 72: doproxy.v1.Rule.ResponseHeadersEntry
+	nil,                           // 73: doproxy.v1.Rule.AddResponseHeadersEntry
+	nil,                           // 74: doproxy.v1.Rule.DefaultResponseHeadersEntry
+	nil,                           // 75: doproxy.v1.RequestMatch.HeadersEntry
+	nil,                           // 76: doproxy.v1.RequestMatch.HeadersContainEntry
+	nil,                           // 77: doproxy.v1.RequestMatch.QueryEntry
+	nil,                           // 78: doproxy.v1.AccessRule.BasicAuthEntry
+	nil,                           // 79: doproxy.v1.Condition.ParametersEntry
+	nil,                           // 80: doproxy.v1.Event.ParametersEntry
+	nil,                           // 81: doproxy.v1.Webhook.HeadersEntry
+	(*timestamppb.Timestamp)(nil), // 82: google.protobuf.Timestamp
+	(*Autoscaling)(nil),           // 83: doproxy.v1.Autoscaling
+	(*SizeOverride)(nil),          // 84: doproxy.v1.SizeOverride
+	(*ScalingDecision)(nil),       // 85: doproxy.v1.ScalingDecision
+	(*Healing)(nil),               // 86: doproxy.v1.Healing
+	(*RolloutPolicy)(nil),         // 87: doproxy.v1.RolloutPolicy
+	(*Rollout)(nil),               // 88: doproxy.v1.Rollout
+	(*StartFailure)(nil),          // 89: doproxy.v1.StartFailure
+	(*durationpb.Duration)(nil),   // 90: google.protobuf.Duration
+	(*AutoscalerForecast)(nil),    // 91: doproxy.v1.AutoscalerForecast
+	(*RolloutForecast)(nil),       // 92: doproxy.v1.RolloutForecast
 }
 var file_doproxy_v1_resources_proto_depIdxs = []int32{
-	9,   // 0: doproxy.v1.Pool.template:type_name -> doproxy.v1.Template
-	15,  // 1: doproxy.v1.Pool.backend:type_name -> doproxy.v1.Backend
-	28,  // 2: doproxy.v1.Pool.policy:type_name -> doproxy.v1.Policy
-	81,  // 3: doproxy.v1.Pool.create_time:type_name -> google.protobuf.Timestamp
-	30,  // 4: doproxy.v1.Pool.create_backoff:type_name -> doproxy.v1.CreateBackoff
-	62,  // 5: doproxy.v1.Pool.pause:type_name -> doproxy.v1.Pause
-	81,  // 6: doproxy.v1.Pool.restore_time:type_name -> google.protobuf.Timestamp
-	37,  // 7: doproxy.v1.Pool.conditions:type_name -> doproxy.v1.Condition
-	31,  // 8: doproxy.v1.Pool.lagging_nodes:type_name -> doproxy.v1.LaggingNode
-	82,  // 9: doproxy.v1.Pool.autoscaling:type_name -> doproxy.v1.Autoscaling
-	83,  // 10: doproxy.v1.Pool.overrides:type_name -> doproxy.v1.SizeOverride
-	81,  // 11: doproxy.v1.Pool.desired_time:type_name -> google.protobuf.Timestamp
-	84,  // 12: doproxy.v1.Pool.scaling_decision:type_name -> doproxy.v1.ScalingDecision
-	85,  // 13: doproxy.v1.Pool.healing:type_name -> doproxy.v1.Healing
-	86,  // 14: doproxy.v1.Pool.rollout:type_name -> doproxy.v1.RolloutPolicy
-	87,  // 15: doproxy.v1.Pool.active_rollout:type_name -> doproxy.v1.Rollout
-	8,   // 16: doproxy.v1.Pool.staged_backend:type_name -> doproxy.v1.StagedBackend
-	6,   // 17: doproxy.v1.Pool.variant_statuses:type_name -> doproxy.v1.VariantStatus
-	81,  // 18: doproxy.v1.Pool.rebalance_time:type_name -> google.protobuf.Timestamp
-	5,   // 19: doproxy.v1.Pool.warnings:type_name -> doproxy.v1.PoolWarning
-	47,  // 20: doproxy.v1.Pool.firewall:type_name -> doproxy.v1.PoolFirewall
-	37,  // 21: doproxy.v1.Pool.traffic_problem:type_name -> doproxy.v1.Condition
-	88,  // 22: doproxy.v1.Pool.start_failure:type_name -> doproxy.v1.StartFailure
-	4,   // 23: doproxy.v1.Pool.members:type_name -> doproxy.v1.PoolMembers
-	81,  // 24: doproxy.v1.Pool.kept_expire_time:type_name -> google.protobuf.Timestamp
-	38,  // 25: doproxy.v1.Pool.diagnosis:type_name -> doproxy.v1.Diagnosis
-	7,   // 26: doproxy.v1.VariantStatus.refusal:type_name -> doproxy.v1.VariantRefusal
-	89,  // 27: doproxy.v1.VariantStatus.response_time:type_name -> google.protobuf.Duration
-	81,  // 28: doproxy.v1.VariantRefusal.start_time:type_name -> google.protobuf.Timestamp
-	81,  // 29: doproxy.v1.VariantRefusal.retry_time:type_name -> google.protobuf.Timestamp
-	81,  // 30: doproxy.v1.StagedBackend.apply_time:type_name -> google.protobuf.Timestamp
-	81,  // 31: doproxy.v1.StagedBackend.revert_time:type_name -> google.protobuf.Timestamp
-	14,  // 32: doproxy.v1.Template.variants:type_name -> doproxy.v1.Variant
-	10,  // 33: doproxy.v1.Template.container:type_name -> doproxy.v1.Container
-	64,  // 34: doproxy.v1.Container.env:type_name -> doproxy.v1.Container.EnvEntry
-	13,  // 35: doproxy.v1.Container.registry:type_name -> doproxy.v1.Registry
-	89,  // 36: doproxy.v1.Container.release_timeout:type_name -> google.protobuf.Duration
-	65,  // 37: doproxy.v1.Container.secrets:type_name -> doproxy.v1.Container.SecretsEntry
-	12,  // 38: doproxy.v1.Container.jobs:type_name -> doproxy.v1.Job
-	11,  // 39: doproxy.v1.Container.host_scripts:type_name -> doproxy.v1.HostScripts
-	89,  // 40: doproxy.v1.Job.timeout:type_name -> google.protobuf.Duration
-	89,  // 41: doproxy.v1.Backend.check_interval:type_name -> google.protobuf.Duration
-	20,  // 42: doproxy.v1.Backend.routes:type_name -> doproxy.v1.Route
-	66,  // 43: doproxy.v1.Backend.variables:type_name -> doproxy.v1.Backend.VariablesEntry
-	19,  // 44: doproxy.v1.Backend.split:type_name -> doproxy.v1.SplitTarget
-	27,  // 45: doproxy.v1.Backend.tls:type_name -> doproxy.v1.BackendTls
-	89,  // 46: doproxy.v1.Backend.timeout:type_name -> google.protobuf.Duration
-	89,  // 47: doproxy.v1.Backend.slow_start:type_name -> google.protobuf.Duration
-	67,  // 48: doproxy.v1.Backend.request_headers:type_name -> doproxy.v1.Backend.RequestHeadersEntry
-	68,  // 49: doproxy.v1.Backend.response_headers:type_name -> doproxy.v1.Backend.ResponseHeadersEntry
-	26,  // 50: doproxy.v1.Backend.rate_limit:type_name -> doproxy.v1.RateLimit
-	25,  // 51: doproxy.v1.Backend.maintenance:type_name -> doproxy.v1.Maintenance
-	22,  // 52: doproxy.v1.Backend.access:type_name -> doproxy.v1.AccessRule
-	23,  // 53: doproxy.v1.Backend.redirects:type_name -> doproxy.v1.Redirect
-	24,  // 54: doproxy.v1.Backend.sticky_cookie_options:type_name -> doproxy.v1.CookieOptions
-	16,  // 55: doproxy.v1.Backend.rules:type_name -> doproxy.v1.Rule
-	69,  // 56: doproxy.v1.Backend.request_headers_from:type_name -> doproxy.v1.Backend.RequestHeadersFromEntry
-	21,  // 57: doproxy.v1.Rule.match:type_name -> doproxy.v1.RequestMatch
-	89,  // 58: doproxy.v1.Rule.timeout:type_name -> google.protobuf.Duration
-	89,  // 59: doproxy.v1.Rule.client_timeout:type_name -> google.protobuf.Duration
-	89,  // 60: doproxy.v1.Rule.websocket_timeout:type_name -> google.protobuf.Duration
-	70,  // 61: doproxy.v1.Rule.request_headers:type_name -> doproxy.v1.Rule.RequestHeadersEntry
-	71,  // 62: doproxy.v1.Rule.response_headers:type_name -> doproxy.v1.Rule.ResponseHeadersEntry
-	72,  // 63: doproxy.v1.Rule.add_response_headers:type_name -> doproxy.v1.Rule.AddResponseHeadersEntry
-	73,  // 64: doproxy.v1.Rule.default_response_headers:type_name -> doproxy.v1.Rule.DefaultResponseHeadersEntry
-	18,  // 65: doproxy.v1.Rule.cors:type_name -> doproxy.v1.Cors
-	26,  // 66: doproxy.v1.Rule.rate_limit:type_name -> doproxy.v1.RateLimit
-	17,  // 67: doproxy.v1.Rule.respond:type_name -> doproxy.v1.FixedResponse
-	89,  // 68: doproxy.v1.Cors.max_age:type_name -> google.protobuf.Duration
-	21,  // 69: doproxy.v1.Route.match:type_name -> doproxy.v1.RequestMatch
-	74,  // 70: doproxy.v1.RequestMatch.headers:type_name -> doproxy.v1.RequestMatch.HeadersEntry
-	75,  // 71: doproxy.v1.RequestMatch.headers_contain:type_name -> doproxy.v1.RequestMatch.HeadersContainEntry
-	76,  // 72: doproxy.v1.RequestMatch.query:type_name -> doproxy.v1.RequestMatch.QueryEntry
-	77,  // 73: doproxy.v1.AccessRule.basic_auth:type_name -> doproxy.v1.AccessRule.BasicAuthEntry
-	89,  // 74: doproxy.v1.CookieOptions.max_age:type_name -> google.protobuf.Duration
-	89,  // 75: doproxy.v1.Maintenance.retry_after:type_name -> google.protobuf.Duration
-	89,  // 76: doproxy.v1.RateLimit.period:type_name -> google.protobuf.Duration
-	89,  // 77: doproxy.v1.Policy.boot_deadline:type_name -> google.protobuf.Duration
-	89,  // 78: doproxy.v1.Policy.drain_deadline:type_name -> google.protobuf.Duration
-	89,  // 79: doproxy.v1.Policy.max_age:type_name -> google.protobuf.Duration
-	29,  // 80: doproxy.v1.Policy.maintenance_window:type_name -> doproxy.v1.MaintenanceWindow
-	89,  // 81: doproxy.v1.Policy.stream_drain_deadline:type_name -> google.protobuf.Duration
-	89,  // 82: doproxy.v1.MaintenanceWindow.duration:type_name -> google.protobuf.Duration
-	81,  // 83: doproxy.v1.CreateBackoff.retry_time:type_name -> google.protobuf.Timestamp
-	81,  // 84: doproxy.v1.CreateBackoff.stop_time:type_name -> google.protobuf.Timestamp
-	0,   // 85: doproxy.v1.Droplet.phase:type_name -> doproxy.v1.Phase
-	81,  // 86: doproxy.v1.Droplet.phase_time:type_name -> google.protobuf.Timestamp
-	81,  // 87: doproxy.v1.Droplet.create_time:type_name -> google.protobuf.Timestamp
-	81,  // 88: doproxy.v1.Droplet.serve_time:type_name -> google.protobuf.Timestamp
-	34,  // 89: doproxy.v1.Droplet.health:type_name -> doproxy.v1.ServerHealth
-	81,  // 90: doproxy.v1.Droplet.unhealthy_time:type_name -> google.protobuf.Timestamp
-	33,  // 91: doproxy.v1.Droplet.ejection:type_name -> doproxy.v1.Ejection
-	81,  // 92: doproxy.v1.Ejection.start_time:type_name -> google.protobuf.Timestamp
-	81,  // 93: doproxy.v1.Ejection.end_time:type_name -> google.protobuf.Timestamp
-	81,  // 94: doproxy.v1.Node.start_time:type_name -> google.protobuf.Timestamp
-	81,  // 95: doproxy.v1.Node.haproxy_start_time:type_name -> google.protobuf.Timestamp
-	81,  // 96: doproxy.v1.Node.drain_time:type_name -> google.protobuf.Timestamp
-	81,  // 97: doproxy.v1.Node.silent_time:type_name -> google.protobuf.Timestamp
-	37,  // 98: doproxy.v1.Node.conditions:type_name -> doproxy.v1.Condition
-	36,  // 99: doproxy.v1.Node.regions:type_name -> doproxy.v1.RegionHealth
-	38,  // 100: doproxy.v1.Node.diagnosis:type_name -> doproxy.v1.Diagnosis
-	89,  // 101: doproxy.v1.RegionHealth.latency:type_name -> google.protobuf.Duration
-	78,  // 102: doproxy.v1.Condition.parameters:type_name -> doproxy.v1.Condition.ParametersEntry
-	81,  // 103: doproxy.v1.Condition.start_time:type_name -> google.protobuf.Timestamp
-	1,   // 104: doproxy.v1.Condition.severity:type_name -> doproxy.v1.Severity
-	39,  // 105: doproxy.v1.Diagnosis.problems:type_name -> doproxy.v1.Problem
-	37,  // 106: doproxy.v1.Problem.condition:type_name -> doproxy.v1.Condition
-	37,  // 107: doproxy.v1.Problem.related:type_name -> doproxy.v1.Condition
-	81,  // 108: doproxy.v1.Event.time:type_name -> google.protobuf.Timestamp
-	79,  // 109: doproxy.v1.Event.parameters:type_name -> doproxy.v1.Event.ParametersEntry
-	49,  // 110: doproxy.v1.Settings.limits:type_name -> doproxy.v1.Limits
-	50,  // 111: doproxy.v1.Settings.ingress:type_name -> doproxy.v1.Ingress
-	52,  // 112: doproxy.v1.Settings.notifications:type_name -> doproxy.v1.Notifications
-	45,  // 113: doproxy.v1.Settings.defaults:type_name -> doproxy.v1.Defaults
-	44,  // 114: doproxy.v1.Settings.load_balancers:type_name -> doproxy.v1.LoadBalancers
-	46,  // 115: doproxy.v1.Settings.firewalls:type_name -> doproxy.v1.FirewallSettings
-	42,  // 116: doproxy.v1.Settings.backups:type_name -> doproxy.v1.Backups
-	43,  // 117: doproxy.v1.Settings.warnings:type_name -> doproxy.v1.SettingsWarning
-	89,  // 118: doproxy.v1.LoadBalancers.replace_after:type_name -> google.protobuf.Duration
-	89,  // 119: doproxy.v1.LoadBalancers.drain_timeout:type_name -> google.protobuf.Duration
-	89,  // 120: doproxy.v1.LoadBalancers.max_age:type_name -> google.protobuf.Duration
-	29,  // 121: doproxy.v1.LoadBalancers.maintenance_window:type_name -> doproxy.v1.MaintenanceWindow
-	48,  // 122: doproxy.v1.PoolFirewall.inbound:type_name -> doproxy.v1.InboundRule
-	55,  // 123: doproxy.v1.Ingress.dns:type_name -> doproxy.v1.DnsName
-	89,  // 124: doproxy.v1.Ingress.fail_after:type_name -> google.protobuf.Duration
-	89,  // 125: doproxy.v1.Ingress.settle_after:type_name -> google.protobuf.Duration
-	89,  // 126: doproxy.v1.Ingress.stale_after:type_name -> google.protobuf.Duration
-	89,  // 127: doproxy.v1.Ingress.hold_down:type_name -> google.protobuf.Duration
-	51,  // 128: doproxy.v1.Ingress.https:type_name -> doproxy.v1.Https
-	89,  // 129: doproxy.v1.Https.hsts:type_name -> google.protobuf.Duration
-	53,  // 130: doproxy.v1.Notifications.webhooks:type_name -> doproxy.v1.Webhook
-	2,   // 131: doproxy.v1.Webhook.format:type_name -> doproxy.v1.WebhookFormat
-	1,   // 132: doproxy.v1.Webhook.incidents:type_name -> doproxy.v1.Severity
-	80,  // 133: doproxy.v1.Webhook.headers:type_name -> doproxy.v1.Webhook.HeadersEntry
-	81,  // 134: doproxy.v1.SiteCertificate.issue_time:type_name -> google.protobuf.Timestamp
-	81,  // 135: doproxy.v1.SiteCertificate.expire_time:type_name -> google.protobuf.Timestamp
-	81,  // 136: doproxy.v1.SiteCertificate.renew_time:type_name -> google.protobuf.Timestamp
-	81,  // 137: doproxy.v1.SiteCertificate.retry_time:type_name -> google.protobuf.Timestamp
-	89,  // 138: doproxy.v1.DnsName.ttl:type_name -> google.protobuf.Duration
-	81,  // 139: doproxy.v1.ReservedIp.assign_time:type_name -> google.protobuf.Timestamp
-	81,  // 140: doproxy.v1.ReservedIp.verify_time:type_name -> google.protobuf.Timestamp
-	81,  // 141: doproxy.v1.DnsRecord.create_time:type_name -> google.protobuf.Timestamp
-	81,  // 142: doproxy.v1.Usage.api_reset_time:type_name -> google.protobuf.Timestamp
-	37,  // 143: doproxy.v1.Forecast.conditions:type_name -> doproxy.v1.Condition
-	90,  // 144: doproxy.v1.Forecast.autoscaler:type_name -> doproxy.v1.AutoscalerForecast
-	91,  // 145: doproxy.v1.Forecast.rollout:type_name -> doproxy.v1.RolloutForecast
-	61,  // 146: doproxy.v1.Forecast.variants:type_name -> doproxy.v1.VariantForecast
-	81,  // 147: doproxy.v1.Pause.start_time:type_name -> google.protobuf.Timestamp
-	148, // [148:148] is the sub-list for method output_type
-	148, // [148:148] is the sub-list for method input_type
-	148, // [148:148] is the sub-list for extension type_name
-	148, // [148:148] is the sub-list for extension extendee
-	0,   // [0:148] is the sub-list for field type_name
+	10,  // 0: doproxy.v1.Pool.template:type_name -> doproxy.v1.Template
+	16,  // 1: doproxy.v1.Pool.backend:type_name -> doproxy.v1.Backend
+	29,  // 2: doproxy.v1.Pool.policy:type_name -> doproxy.v1.Policy
+	82,  // 3: doproxy.v1.Pool.create_time:type_name -> google.protobuf.Timestamp
+	31,  // 4: doproxy.v1.Pool.create_backoff:type_name -> doproxy.v1.CreateBackoff
+	63,  // 5: doproxy.v1.Pool.pause:type_name -> doproxy.v1.Pause
+	82,  // 6: doproxy.v1.Pool.restore_time:type_name -> google.protobuf.Timestamp
+	38,  // 7: doproxy.v1.Pool.conditions:type_name -> doproxy.v1.Condition
+	32,  // 8: doproxy.v1.Pool.lagging_nodes:type_name -> doproxy.v1.LaggingNode
+	83,  // 9: doproxy.v1.Pool.autoscaling:type_name -> doproxy.v1.Autoscaling
+	84,  // 10: doproxy.v1.Pool.overrides:type_name -> doproxy.v1.SizeOverride
+	82,  // 11: doproxy.v1.Pool.desired_time:type_name -> google.protobuf.Timestamp
+	85,  // 12: doproxy.v1.Pool.scaling_decision:type_name -> doproxy.v1.ScalingDecision
+	86,  // 13: doproxy.v1.Pool.healing:type_name -> doproxy.v1.Healing
+	87,  // 14: doproxy.v1.Pool.rollout:type_name -> doproxy.v1.RolloutPolicy
+	88,  // 15: doproxy.v1.Pool.active_rollout:type_name -> doproxy.v1.Rollout
+	9,   // 16: doproxy.v1.Pool.staged_backend:type_name -> doproxy.v1.StagedBackend
+	7,   // 17: doproxy.v1.Pool.variant_statuses:type_name -> doproxy.v1.VariantStatus
+	82,  // 18: doproxy.v1.Pool.rebalance_time:type_name -> google.protobuf.Timestamp
+	6,   // 19: doproxy.v1.Pool.warnings:type_name -> doproxy.v1.PoolWarning
+	48,  // 20: doproxy.v1.Pool.firewall:type_name -> doproxy.v1.PoolFirewall
+	38,  // 21: doproxy.v1.Pool.traffic_problem:type_name -> doproxy.v1.Condition
+	89,  // 22: doproxy.v1.Pool.start_failure:type_name -> doproxy.v1.StartFailure
+	5,   // 23: doproxy.v1.Pool.members:type_name -> doproxy.v1.PoolMembers
+	82,  // 24: doproxy.v1.Pool.kept_expire_time:type_name -> google.protobuf.Timestamp
+	39,  // 25: doproxy.v1.Pool.diagnosis:type_name -> doproxy.v1.Diagnosis
+	4,   // 26: doproxy.v1.Pool.manual_maintenance:type_name -> doproxy.v1.ManualMaintenance
+	82,  // 27: doproxy.v1.ManualMaintenance.start_time:type_name -> google.protobuf.Timestamp
+	8,   // 28: doproxy.v1.VariantStatus.refusal:type_name -> doproxy.v1.VariantRefusal
+	90,  // 29: doproxy.v1.VariantStatus.response_time:type_name -> google.protobuf.Duration
+	82,  // 30: doproxy.v1.VariantRefusal.start_time:type_name -> google.protobuf.Timestamp
+	82,  // 31: doproxy.v1.VariantRefusal.retry_time:type_name -> google.protobuf.Timestamp
+	82,  // 32: doproxy.v1.StagedBackend.apply_time:type_name -> google.protobuf.Timestamp
+	82,  // 33: doproxy.v1.StagedBackend.revert_time:type_name -> google.protobuf.Timestamp
+	15,  // 34: doproxy.v1.Template.variants:type_name -> doproxy.v1.Variant
+	11,  // 35: doproxy.v1.Template.container:type_name -> doproxy.v1.Container
+	65,  // 36: doproxy.v1.Container.env:type_name -> doproxy.v1.Container.EnvEntry
+	14,  // 37: doproxy.v1.Container.registry:type_name -> doproxy.v1.Registry
+	90,  // 38: doproxy.v1.Container.release_timeout:type_name -> google.protobuf.Duration
+	66,  // 39: doproxy.v1.Container.secrets:type_name -> doproxy.v1.Container.SecretsEntry
+	13,  // 40: doproxy.v1.Container.jobs:type_name -> doproxy.v1.Job
+	12,  // 41: doproxy.v1.Container.host_scripts:type_name -> doproxy.v1.HostScripts
+	90,  // 42: doproxy.v1.Job.timeout:type_name -> google.protobuf.Duration
+	90,  // 43: doproxy.v1.Backend.check_interval:type_name -> google.protobuf.Duration
+	21,  // 44: doproxy.v1.Backend.routes:type_name -> doproxy.v1.Route
+	67,  // 45: doproxy.v1.Backend.variables:type_name -> doproxy.v1.Backend.VariablesEntry
+	20,  // 46: doproxy.v1.Backend.split:type_name -> doproxy.v1.SplitTarget
+	28,  // 47: doproxy.v1.Backend.tls:type_name -> doproxy.v1.BackendTls
+	90,  // 48: doproxy.v1.Backend.timeout:type_name -> google.protobuf.Duration
+	90,  // 49: doproxy.v1.Backend.slow_start:type_name -> google.protobuf.Duration
+	68,  // 50: doproxy.v1.Backend.request_headers:type_name -> doproxy.v1.Backend.RequestHeadersEntry
+	69,  // 51: doproxy.v1.Backend.response_headers:type_name -> doproxy.v1.Backend.ResponseHeadersEntry
+	27,  // 52: doproxy.v1.Backend.rate_limit:type_name -> doproxy.v1.RateLimit
+	26,  // 53: doproxy.v1.Backend.maintenance:type_name -> doproxy.v1.Maintenance
+	23,  // 54: doproxy.v1.Backend.access:type_name -> doproxy.v1.AccessRule
+	24,  // 55: doproxy.v1.Backend.redirects:type_name -> doproxy.v1.Redirect
+	25,  // 56: doproxy.v1.Backend.sticky_cookie_options:type_name -> doproxy.v1.CookieOptions
+	17,  // 57: doproxy.v1.Backend.rules:type_name -> doproxy.v1.Rule
+	70,  // 58: doproxy.v1.Backend.request_headers_from:type_name -> doproxy.v1.Backend.RequestHeadersFromEntry
+	22,  // 59: doproxy.v1.Rule.match:type_name -> doproxy.v1.RequestMatch
+	90,  // 60: doproxy.v1.Rule.timeout:type_name -> google.protobuf.Duration
+	90,  // 61: doproxy.v1.Rule.client_timeout:type_name -> google.protobuf.Duration
+	90,  // 62: doproxy.v1.Rule.websocket_timeout:type_name -> google.protobuf.Duration
+	71,  // 63: doproxy.v1.Rule.request_headers:type_name -> doproxy.v1.Rule.RequestHeadersEntry
+	72,  // 64: doproxy.v1.Rule.response_headers:type_name -> doproxy.v1.Rule.ResponseHeadersEntry
+	73,  // 65: doproxy.v1.Rule.add_response_headers:type_name -> doproxy.v1.Rule.AddResponseHeadersEntry
+	74,  // 66: doproxy.v1.Rule.default_response_headers:type_name -> doproxy.v1.Rule.DefaultResponseHeadersEntry
+	19,  // 67: doproxy.v1.Rule.cors:type_name -> doproxy.v1.Cors
+	27,  // 68: doproxy.v1.Rule.rate_limit:type_name -> doproxy.v1.RateLimit
+	18,  // 69: doproxy.v1.Rule.respond:type_name -> doproxy.v1.FixedResponse
+	90,  // 70: doproxy.v1.Cors.max_age:type_name -> google.protobuf.Duration
+	22,  // 71: doproxy.v1.Route.match:type_name -> doproxy.v1.RequestMatch
+	75,  // 72: doproxy.v1.RequestMatch.headers:type_name -> doproxy.v1.RequestMatch.HeadersEntry
+	76,  // 73: doproxy.v1.RequestMatch.headers_contain:type_name -> doproxy.v1.RequestMatch.HeadersContainEntry
+	77,  // 74: doproxy.v1.RequestMatch.query:type_name -> doproxy.v1.RequestMatch.QueryEntry
+	78,  // 75: doproxy.v1.AccessRule.basic_auth:type_name -> doproxy.v1.AccessRule.BasicAuthEntry
+	90,  // 76: doproxy.v1.CookieOptions.max_age:type_name -> google.protobuf.Duration
+	90,  // 77: doproxy.v1.Maintenance.retry_after:type_name -> google.protobuf.Duration
+	90,  // 78: doproxy.v1.RateLimit.period:type_name -> google.protobuf.Duration
+	90,  // 79: doproxy.v1.Policy.boot_deadline:type_name -> google.protobuf.Duration
+	90,  // 80: doproxy.v1.Policy.drain_deadline:type_name -> google.protobuf.Duration
+	90,  // 81: doproxy.v1.Policy.max_age:type_name -> google.protobuf.Duration
+	30,  // 82: doproxy.v1.Policy.maintenance_window:type_name -> doproxy.v1.MaintenanceWindow
+	90,  // 83: doproxy.v1.Policy.stream_drain_deadline:type_name -> google.protobuf.Duration
+	90,  // 84: doproxy.v1.MaintenanceWindow.duration:type_name -> google.protobuf.Duration
+	82,  // 85: doproxy.v1.CreateBackoff.retry_time:type_name -> google.protobuf.Timestamp
+	82,  // 86: doproxy.v1.CreateBackoff.stop_time:type_name -> google.protobuf.Timestamp
+	0,   // 87: doproxy.v1.Droplet.phase:type_name -> doproxy.v1.Phase
+	82,  // 88: doproxy.v1.Droplet.phase_time:type_name -> google.protobuf.Timestamp
+	82,  // 89: doproxy.v1.Droplet.create_time:type_name -> google.protobuf.Timestamp
+	82,  // 90: doproxy.v1.Droplet.serve_time:type_name -> google.protobuf.Timestamp
+	35,  // 91: doproxy.v1.Droplet.health:type_name -> doproxy.v1.ServerHealth
+	82,  // 92: doproxy.v1.Droplet.unhealthy_time:type_name -> google.protobuf.Timestamp
+	34,  // 93: doproxy.v1.Droplet.ejection:type_name -> doproxy.v1.Ejection
+	82,  // 94: doproxy.v1.Ejection.start_time:type_name -> google.protobuf.Timestamp
+	82,  // 95: doproxy.v1.Ejection.end_time:type_name -> google.protobuf.Timestamp
+	82,  // 96: doproxy.v1.Node.start_time:type_name -> google.protobuf.Timestamp
+	82,  // 97: doproxy.v1.Node.haproxy_start_time:type_name -> google.protobuf.Timestamp
+	82,  // 98: doproxy.v1.Node.drain_time:type_name -> google.protobuf.Timestamp
+	82,  // 99: doproxy.v1.Node.silent_time:type_name -> google.protobuf.Timestamp
+	38,  // 100: doproxy.v1.Node.conditions:type_name -> doproxy.v1.Condition
+	37,  // 101: doproxy.v1.Node.regions:type_name -> doproxy.v1.RegionHealth
+	39,  // 102: doproxy.v1.Node.diagnosis:type_name -> doproxy.v1.Diagnosis
+	90,  // 103: doproxy.v1.RegionHealth.latency:type_name -> google.protobuf.Duration
+	79,  // 104: doproxy.v1.Condition.parameters:type_name -> doproxy.v1.Condition.ParametersEntry
+	82,  // 105: doproxy.v1.Condition.start_time:type_name -> google.protobuf.Timestamp
+	1,   // 106: doproxy.v1.Condition.severity:type_name -> doproxy.v1.Severity
+	40,  // 107: doproxy.v1.Diagnosis.problems:type_name -> doproxy.v1.Problem
+	38,  // 108: doproxy.v1.Problem.condition:type_name -> doproxy.v1.Condition
+	38,  // 109: doproxy.v1.Problem.related:type_name -> doproxy.v1.Condition
+	82,  // 110: doproxy.v1.Event.time:type_name -> google.protobuf.Timestamp
+	80,  // 111: doproxy.v1.Event.parameters:type_name -> doproxy.v1.Event.ParametersEntry
+	50,  // 112: doproxy.v1.Settings.limits:type_name -> doproxy.v1.Limits
+	51,  // 113: doproxy.v1.Settings.ingress:type_name -> doproxy.v1.Ingress
+	53,  // 114: doproxy.v1.Settings.notifications:type_name -> doproxy.v1.Notifications
+	46,  // 115: doproxy.v1.Settings.defaults:type_name -> doproxy.v1.Defaults
+	45,  // 116: doproxy.v1.Settings.load_balancers:type_name -> doproxy.v1.LoadBalancers
+	47,  // 117: doproxy.v1.Settings.firewalls:type_name -> doproxy.v1.FirewallSettings
+	43,  // 118: doproxy.v1.Settings.backups:type_name -> doproxy.v1.Backups
+	44,  // 119: doproxy.v1.Settings.warnings:type_name -> doproxy.v1.SettingsWarning
+	90,  // 120: doproxy.v1.LoadBalancers.replace_after:type_name -> google.protobuf.Duration
+	90,  // 121: doproxy.v1.LoadBalancers.drain_timeout:type_name -> google.protobuf.Duration
+	90,  // 122: doproxy.v1.LoadBalancers.max_age:type_name -> google.protobuf.Duration
+	30,  // 123: doproxy.v1.LoadBalancers.maintenance_window:type_name -> doproxy.v1.MaintenanceWindow
+	49,  // 124: doproxy.v1.PoolFirewall.inbound:type_name -> doproxy.v1.InboundRule
+	56,  // 125: doproxy.v1.Ingress.dns:type_name -> doproxy.v1.DnsName
+	90,  // 126: doproxy.v1.Ingress.fail_after:type_name -> google.protobuf.Duration
+	90,  // 127: doproxy.v1.Ingress.settle_after:type_name -> google.protobuf.Duration
+	90,  // 128: doproxy.v1.Ingress.stale_after:type_name -> google.protobuf.Duration
+	90,  // 129: doproxy.v1.Ingress.hold_down:type_name -> google.protobuf.Duration
+	52,  // 130: doproxy.v1.Ingress.https:type_name -> doproxy.v1.Https
+	90,  // 131: doproxy.v1.Https.hsts:type_name -> google.protobuf.Duration
+	54,  // 132: doproxy.v1.Notifications.webhooks:type_name -> doproxy.v1.Webhook
+	2,   // 133: doproxy.v1.Webhook.format:type_name -> doproxy.v1.WebhookFormat
+	1,   // 134: doproxy.v1.Webhook.incidents:type_name -> doproxy.v1.Severity
+	81,  // 135: doproxy.v1.Webhook.headers:type_name -> doproxy.v1.Webhook.HeadersEntry
+	82,  // 136: doproxy.v1.SiteCertificate.issue_time:type_name -> google.protobuf.Timestamp
+	82,  // 137: doproxy.v1.SiteCertificate.expire_time:type_name -> google.protobuf.Timestamp
+	82,  // 138: doproxy.v1.SiteCertificate.renew_time:type_name -> google.protobuf.Timestamp
+	82,  // 139: doproxy.v1.SiteCertificate.retry_time:type_name -> google.protobuf.Timestamp
+	90,  // 140: doproxy.v1.DnsName.ttl:type_name -> google.protobuf.Duration
+	82,  // 141: doproxy.v1.ReservedIp.assign_time:type_name -> google.protobuf.Timestamp
+	82,  // 142: doproxy.v1.ReservedIp.verify_time:type_name -> google.protobuf.Timestamp
+	82,  // 143: doproxy.v1.DnsRecord.create_time:type_name -> google.protobuf.Timestamp
+	82,  // 144: doproxy.v1.Usage.api_reset_time:type_name -> google.protobuf.Timestamp
+	38,  // 145: doproxy.v1.Forecast.conditions:type_name -> doproxy.v1.Condition
+	91,  // 146: doproxy.v1.Forecast.autoscaler:type_name -> doproxy.v1.AutoscalerForecast
+	92,  // 147: doproxy.v1.Forecast.rollout:type_name -> doproxy.v1.RolloutForecast
+	62,  // 148: doproxy.v1.Forecast.variants:type_name -> doproxy.v1.VariantForecast
+	82,  // 149: doproxy.v1.Pause.start_time:type_name -> google.protobuf.Timestamp
+	150, // [150:150] is the sub-list for method output_type
+	150, // [150:150] is the sub-list for method input_type
+	150, // [150:150] is the sub-list for extension type_name
+	150, // [150:150] is the sub-list for extension extendee
+	0,   // [0:150] is the sub-list for field type_name
 }
 
 func init() { file_doproxy_v1_resources_proto_init() }
@@ -8646,19 +8719,19 @@ func file_doproxy_v1_resources_proto_init() {
 	file_doproxy_v1_autoscaling_proto_init()
 	file_doproxy_v1_rollout_proto_init()
 	file_doproxy_v1_resources_proto_msgTypes[0].OneofWrappers = []any{}
-	file_doproxy_v1_resources_proto_msgTypes[7].OneofWrappers = []any{}
-	file_doproxy_v1_resources_proto_msgTypes[12].OneofWrappers = []any{}
-	file_doproxy_v1_resources_proto_msgTypes[32].OneofWrappers = []any{}
-	file_doproxy_v1_resources_proto_msgTypes[38].OneofWrappers = []any{}
-	file_doproxy_v1_resources_proto_msgTypes[43].OneofWrappers = []any{}
-	file_doproxy_v1_resources_proto_msgTypes[46].OneofWrappers = []any{}
+	file_doproxy_v1_resources_proto_msgTypes[8].OneofWrappers = []any{}
+	file_doproxy_v1_resources_proto_msgTypes[13].OneofWrappers = []any{}
+	file_doproxy_v1_resources_proto_msgTypes[33].OneofWrappers = []any{}
+	file_doproxy_v1_resources_proto_msgTypes[39].OneofWrappers = []any{}
+	file_doproxy_v1_resources_proto_msgTypes[44].OneofWrappers = []any{}
+	file_doproxy_v1_resources_proto_msgTypes[47].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_doproxy_v1_resources_proto_rawDesc), len(file_doproxy_v1_resources_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   78,
+			NumMessages:   79,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

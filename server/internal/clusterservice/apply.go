@@ -240,6 +240,7 @@ func (s *Service) decideApply(ctx context.Context, st *inventory.State, a applyR
 		if err := s.warnOfFile(ctx, st, a.pools[i], next, plan.pools, response); err != nil {
 			return d, err
 		}
+		response.Notes = append(response.Notes, warning.NoteKeptMaintenance(next)...)
 		response.Pool.Warnings = append(response.Pool.Warnings, warning.ForRecovery(st, p, next, a.pools[i].IsRestore())...)
 		if !dryRun && a.pools[i].Deploy == nil { // a restore is previewed before the cluster has the backup's key
 			response.Pool.Warnings = append(response.Pool.Warnings, warning.ForLostUnitToken(st, next)...)

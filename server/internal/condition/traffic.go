@@ -33,9 +33,8 @@ func OfTraffic(st *inventory.State, p *inventory.Pool, now time.Time) *inventory
 		reach = reachOf(st, p.Name)
 	}
 	switch {
-	case p.Backend.Maintenance != nil && p.Backend.Maintenance.Enabled:
-		return found(inventory.EventPoolMaintenance, "clients get the maintenance page",
-			"set backend.maintenance.enabled to false")
+	case p.IsInMaintenance():
+		return new(ofMaintenance(p))
 	case serving == 0 && p.Desired == 0 && p.Members == nil:
 		if isFailing && !p.StartsOnDemand() {
 			return found(inventory.EventPoolEmpty, "clients get errors. The pool is scaled to zero", "`doproxy scale "+p.Name+"=1`")
@@ -60,6 +59,21 @@ func OfTraffic(st *inventory.State, p *inventory.Pool, now time.Time) *inventory
 			"send a request to the pool, or see `doproxy logs --pool "+p.Name+" --status 5xx`")
 	}
 	return nil
+}
+
+// ofMaintenance returns the condition of a pool in maintenance. Its fix names everything that keeps the page up.
+func ofMaintenance(p *inventory.Pool) inventory.Condition {
+	const message, unsetKey = "clients get the maintenance page", "set backend.maintenance.enabled to false"
+	manual := p.ManualMaintenance
+	if manual == nil {
+		return ofPool(inventory.EventPoolMaintenance, p.Name, time.Time{}, message, unsetKey)
+	}
+
+	fix := "`doproxy maintenance off " + p.Name + "`"
+	if p.Backend.EnablesMaintenance() {
+		fix += ", and " + unsetKey
+	}
+	return ofPool(inventory.EventPoolMaintenance, p.Name, manual.Since, message+". Maintenance was "+manual.String(), fix)
 }
 
 // describeWorkers returns the condition of a worker pool that has unhealthy droplets, or none that serves.

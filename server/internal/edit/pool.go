@@ -47,8 +47,9 @@ type PoolRequest struct {
 	// Result is set by PlanPool.
 	Result releaser.Result
 
-	ignored     []*pb.PoolWarning // of input without effect
-	ignoredETag string            // the etag inside the pool of an Apply
+	maintenance *pb.ManualMaintenance // of a backup
+	ignored     []*pb.PoolWarning     // of input without effect
+	ignoredETag string                // the etag inside the pool of an Apply
 }
 
 // HasDesired reports whether the request sets the size of the pool.
@@ -65,6 +66,8 @@ func FromApply(v *api.Violations, req *pb.ApplyRequest, lookups releaser.Lookups
 	w := newPoolRequest(req.GetPool(), releaser.FromApply(v, req))
 	w.ignored = ignored
 	w.ignoredETag = req.GetPool().GetEtag()
+	w.maintenance = req.GetRestoredMaintenance()
+	checkRestoredMaintenance(v, req)
 	w.Lookups = lookups
 	w.ETag = req.GetEtag()
 	w.OrSame = true
@@ -185,6 +188,9 @@ func (e *Editor) PlanPool(ctx context.Context, st *inventory.State, asked *PoolR
 		}
 		next = p
 	}
+	if next, err = w.withRestoredMaintenance(ctx, next); err != nil {
+		return nil, err
+	}
 	now := timing.StampNow()
 	intent := release.Intent{Kind: w.Kind, Pool: next, SkipsGuard: w.SkipsGuard, IsRetry: w.IsFile || w.Deploy != nil}
 	writes, err := e.Begin(ctx, st, intent, now, tx)
@@ -266,6 +272,10 @@ func (e *Editor) newPool(ctx context.Context, st *inventory.State, w *PoolReques
 	next.FirstRelease = release.BeginFirst(st, release.Intent{Kind: w.Kind, Pool: next, SkipsGuard: w.SkipsGuard})
 	next.SetBy = releaser.SetByAfter(ctx, nil, next)
 	w.Result.AddTo(next)
+	next, err := w.withRestoredMaintenance(ctx, next)
+	if err != nil {
+		return nil, err
+	}
 	guard, taken, err := e.ReadOrdinals(ctx, spec.HostnamePrefix)
 	if err != nil {
 		return nil, err

@@ -86,7 +86,7 @@ func (p routePlan) failure(r routing.Reroute) string {
 		return fmt.Sprintf("%s, because the desired size of pool %s is 0: scale it to 0 after the move", until, r.From)
 	case isKept:
 		return ""
-	case to.Backend.Maintenance != nil && to.Backend.Maintenance.Enabled:
+	case to.IsInMaintenance():
 		return fmt.Sprintf("they will get the maintenance page of pool %s", r.To)
 	case to.Desired == 0 && to.StartsOnDemand():
 		return until + ", which starts on demand: set its desired to 1 to avoid that"

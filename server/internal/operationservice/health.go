@@ -14,17 +14,13 @@ import (
 
 // failsCheck reports whether a serving droplet is down on more nodes than it is up. A pool in maintenance needs no healthy droplet.
 func failsCheck(p *inventory.Pool, d *inventory.Droplet, reports *api.Reports) bool {
-	return d.Phase == inventory.Serving && !isInMaintenance(p) && reports.CountDown(d) > reports.CountUp(d)
+	return d.Phase == inventory.Serving && !p.IsInMaintenance() && reports.CountDown(d) > reports.CountUp(d)
 }
 
 // getsRequests reports whether every node has a droplet in service, and health checks confirm that it works.
 func getsRequests(p *inventory.Pool, d *inventory.Droplet, reports *api.Reports) bool {
-	isChecked := isInMaintenance(p) || reports.AreUsual(d) || reports.CountUp(d) > 0
+	isChecked := p.IsInMaintenance() || reports.AreUsual(d) || reports.CountUp(d) > 0
 	return d.Phase == inventory.Serving && reports.CountServing(d) == len(reports.Nodes) && isChecked && !failsCheck(p, d, reports)
-}
-
-func isInMaintenance(p *inventory.Pool) bool {
-	return p.Backend.Maintenance != nil && p.Backend.Maintenance.Enabled
 }
 
 // healthWait ends a wait for droplets that no boot deadline bounds: those that served and are down, and those that no HAProxy accepts.
@@ -77,7 +73,7 @@ func (w *healthWait) slowNodeDeadline(st *inventory.State, p *inventory.Pool, no
 	droplets := st.PoolServers(p.Name)
 	for n := range st.Nodes.Values() {
 		isUp := func(d *inventory.Droplet) bool { return n.Health(d).Health == inventory.Up }
-		if len(droplets) == 0 || isInMaintenance(p) || n.HAProxy != "running" || slices.ContainsFunc(droplets, isUp) {
+		if len(droplets) == 0 || p.IsInMaintenance() || n.HAProxy != "running" || slices.ContainsFunc(droplets, isUp) {
 			continue
 		}
 		if w.slowSince.IsZero() {

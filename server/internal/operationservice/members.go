@@ -27,7 +27,7 @@ func countMembers(m *pb.Progress, st *inventory.State, p *inventory.Pool, report
 			continue
 		}
 		m.Total++
-		if getsRequests(p, d, reports) || isInMaintenance(p) {
+		if getsRequests(p, d, reports) || p.IsInMaintenance() {
 			m.Serving++
 		} else {
 			m.Droplets = append(m.Droplets, reports.Droplet(d))

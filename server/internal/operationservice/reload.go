@@ -13,7 +13,7 @@ import (
 // sizeOperationDuringReload is sizeOperation, but shows droplets as serving while a reloaded HAProxy has yet to check them. The wait still
 // lasts until it has, because the reload may have changed the check.
 func sizeOperationDuringReload(st *inventory.State, p *inventory.Pool, m *pb.Progress) *pb.Operation {
-	if m.GetDone() || isInMaintenance(p) {
+	if m.GetDone() || p.IsInMaintenance() {
 		return sizeOperation(m)
 	}
 	unchecked, reports := int32(0), api.ReportsOf(st, nil)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/keyring/secrets"
 	"github.com/doproxy/doproxy/internal/model/conflict"
 	"github.com/doproxy/doproxy/internal/model/release"
@@ -195,6 +196,10 @@ func (r *Releaser) Begin(ctx context.Context, st *inventory.State, in release.In
 	}
 	if err := guardAccess(ctx, st, current, w.Pool); err != nil {
 		return release.Writes{}, err
+	}
+	if port := w.Pool.Backend.TCPPort; port != 0 && w.Pool.ManualMaintenance != nil {
+		return release.Writes{}, api.Invalid("backend.tcp_port", port, "would end the maintenance of pool "+w.Pool.Name+
+			", because a TCP pool has no maintenance page: run `doproxy maintenance off "+w.Pool.Name+"` first")
 	}
 
 	w.Pool.SetBy = SetByAfter(ctx, current, w.Pool)

@@ -3,7 +3,6 @@ package releaser
 import (
 	"context"
 
-	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/server/auth"
 )
@@ -18,9 +17,9 @@ func SetByAfter(ctx context.Context, p, next *inventory.Pool) inventory.SetBy {
 	}
 
 	switch {
-	case !serving.IsInMaintenance(next):
+	case !next.Backend.EnablesMaintenance():
 		by.Maintenance = ""
-	case !serving.IsInMaintenance(p):
+	case p == nil, !p.Backend.EnablesMaintenance():
 		by.Maintenance = caller
 	}
 	return by

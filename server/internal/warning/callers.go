@@ -3,14 +3,14 @@ package warning
 import (
 	"fmt"
 
-	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// ForEndedMaintenance warns when a file ends maintenance, unless its caller is known to have begun it. before is nil for a new pool.
+// ForEndedMaintenance warns when a file unsets backend.maintenance.enabled, unless its caller is known to have set it. before is nil for
+// a new pool.
 func ForEndedMaintenance(caller string, before, next *inventory.Pool) []*pb.PoolWarning {
-	if !serving.IsInMaintenance(before) || serving.IsInMaintenance(next) {
+	if before == nil || !before.Backend.EnablesMaintenance() || next.Backend.EnablesMaintenance() {
 		return nil
 	}
 
@@ -22,8 +22,21 @@ func ForEndedMaintenance(caller string, before, next *inventory.Pool) []*pb.Pool
 	default:
 		subject = fmt.Sprintf("the maintenance that %s began", author)
 	}
+	effect := "clients reach the application again"
+	if next.ManualMaintenance != nil {
+		effect += " after `doproxy maintenance off " + next.Name + "`"
+	}
 	return []*pb.PoolWarning{{Field: "backend.maintenance.enabled", Disruptive: true, Message: "this change ends " + subject +
-		", so clients reach the application again. To prevent this, set backend.maintenance.enabled to true"}}
+		", so " + effect + ". To prevent this, set backend.maintenance.enabled to true"}}
+}
+
+// NoteKeptMaintenance says that a change leaves a pool in the maintenance that a command began.
+func NoteKeptMaintenance(next *inventory.Pool) []string {
+	if next.ManualMaintenance == nil {
+		return nil
+	}
+	return []string{fmt.Sprintf("the pool stays in maintenance, %s. To end it, run `doproxy maintenance off %s`",
+		next.ManualMaintenance, next.Name)}
 }
 
 // replacedImage warns when a file replaces the image that another caller set. Both pools have a container, with different digests.

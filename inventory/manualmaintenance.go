@@ -1,0 +1,30 @@
+package inventory
+
+import "time"
+
+// ManualMaintenance is maintenance that `doproxy maintenance on` began.
+type ManualMaintenance struct {
+	By    string    `json:"by"` // an identity, such as token:ci
+	Since time.Time `json:"since"`
+}
+
+// String says who began the maintenance and when.
+func (m *ManualMaintenance) String() string {
+	return "begun by " + m.By + " at " + m.Since.UTC().Format(time.RFC3339)
+}
+
+// EnablesMaintenance reports whether backend.maintenance.enabled is set. Clients may get the page without it: see Pool.IsInMaintenance.
+func (b *Backend) EnablesMaintenance() bool { return b.Maintenance != nil && b.Maintenance.Enabled }
+
+// IsInMaintenance reports whether the pool's clients get its maintenance page, because of a command or of its backend.
+func (p *Pool) IsInMaintenance() bool {
+	return p.ManualMaintenance != nil || p.Backend.EnablesMaintenance()
+}
+
+// WithoutMaintenance returns a copy of the pool as it is once all maintenance has ended.
+func (p *Pool) WithoutMaintenance() *Pool {
+	opened := *p
+	opened.Backend.Maintenance = nil
+	opened.ManualMaintenance = nil
+	return &opened
+}

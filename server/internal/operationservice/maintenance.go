@@ -1,0 +1,50 @@
+package operationservice
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/change"
+	"github.com/doproxy/doproxy/inventory"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/view"
+)
+
+// maintenanceStep waits until every running HAProxy has begun or ended a pool's manual maintenance. It waits neither for droplets nor
+// for a staged backend, because the page depends on neither.
+func (s *Service) maintenanceStep(step change.Step) operation {
+	const fix = "see `doproxy status`"
+	begins := step.Kind == change.MaintenanceOn
+	title := "Ending the maintenance of " + step.Pool
+	if begins {
+		title = "Beginning the maintenance of " + step.Pool
+	}
+
+	var end time.Time
+	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
+		p, err := s.Store.FindPool(st, step.Pool, "")
+		if err != nil {
+			return nil, time.Time{}, err
+		}
+		m := inProgress(api.PoolName(p.Name), title)
+		if isOn := p.ManualMaintenance != nil; isOn != begins {
+			return m, time.Time{}, api.WithOutcome(change.Failed("a later request has reversed this one", fix), api.OutcomeSuperseded)
+		}
+
+		end = cmp.Or(end, now.Add(loadTimeout))
+		isLate := !now.Before(end)
+		behind := view.LaggingNodes(st, p)
+		isRunning := slices.ContainsFunc(st.SortedNodes(), func(n *inventory.Node) bool { return n.HAProxy == "running" })
+		switch {
+		case !isRunning && isLate:
+			return m, end, api.OperationStalled("the change is stored, but no load balancer reports a running HAProxy", fix)
+		case !isRunning, len(behind) > 0:
+			m.Message = "the change has not reached every HAProxy yet"
+			return m, end, api.ChangeRefused(api.PoolName(p.Name), behind, &pb.Progress{Done: true}, isLate)
+		}
+		m.State = pb.Operation_STATE_SUCCEEDED
+		return m, time.Time{}, nil
+	}
+}
