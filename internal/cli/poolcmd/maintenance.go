@@ -10,6 +10,7 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/command"
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/progress"
+	"github.com/doproxy/doproxy/internal/cli/render"
 	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/ui/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -78,8 +79,7 @@ func setMaintenance(s *session.Session, req *doproxyv1.SetMaintenanceRequest, wa
 	}
 
 	shown := output.Sanitized(res)
-	text := describeMaintenance(req, shown, wait) + "\n"
-	text += view.Each(shown.GetNotes(), func(note string) string { return "  note: " + note + "\n" })
+	text := describeMaintenance(req, shown, wait) + "\n" + render.NoteLines(shown.GetNotes())
 	if err := s.Show(res, s.Style.Wrap(text)); err != nil || req.GetEnabled() {
 		return err
 	}

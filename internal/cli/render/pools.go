@@ -80,8 +80,11 @@ func PoolWarnings(p *doproxyv1.Pool) []string {
 }
 
 // NotesText returns the remarks on a pool's change that need no action, one per line.
-func NotesText(res *doproxyv1.PoolChange) string {
-	return view.Each(res.GetNotes(), func(note string) string { return "  note: " + output.Sanitize(note) + "\n" })
+func NotesText(res *doproxyv1.PoolChange) string { return NoteLines(res.GetNotes()) }
+
+// NoteLines returns remarks that need no action, one per line.
+func NoteLines(notes []string) string {
+	return view.Each(notes, func(note string) string { return "  note: " + output.Sanitize(note) + "\n" })
 }
 
 // ForecastText describes the expected effect of a request, one sentence per line. It is empty without a forecast.

@@ -204,7 +204,8 @@ Revert your pool file too, or the next doproxy apply deploys its template again.
 		req.Name = api.RolloutName(output.PoolID(args[0]))
 		res, err := s.UndoRollout(s.Ctx, req)
 		return finishChange(s, steer, "undo", rolloutChange{rollout: res.GetRollout(), restored: res.GetRestoredGeneration(),
-			changes: res.GetChanges(), warnings: render.RollbackWarnings(res), forecast: res.GetForecast(), operation: res.GetOperation()}, err)
+			changes: res.GetChanges(), warnings: render.RollbackWarnings(res), forecast: res.GetForecast(), operation: res.GetOperation(),
+			notes: res.GetNotes()}, err)
 	})
 	return cmd
 }
@@ -247,6 +248,7 @@ type rolloutChange struct {
 	changes   []*doproxyv1.FieldChange
 	forecast  *doproxyv1.RolloutForecast
 	warnings  []string
+	notes     []string
 	operation string
 }
 
@@ -257,10 +259,14 @@ func finishChange(s *session.Session, flags changeFlags, verb string, done rollo
 	}
 	pool := view.RolloutPool(done.rollout)
 	s.Print(changeText(s.Style, verb, pool, done, *flags.dryRun))
+	s.Print(render.NoteLines(done.notes))
 	s.PrintWarnings(done.warnings)
 	out := map[string]any{"dry_run": *flags.dryRun, "rollout": output.ProtoJSON(done.rollout), "forecast": output.OrNull(done.forecast)}
 	if len(done.warnings) > 0 {
 		out["warnings"] = done.warnings
+	}
+	if len(done.notes) > 0 {
+		out["notes"] = done.notes
 	}
 	if flags.wait != nil && flags.wait() && !*flags.dryRun {
 		last, err := progress.FollowStep(s, done.operation, change.ForRollout(pool, done.rollout.GetGeneration()))

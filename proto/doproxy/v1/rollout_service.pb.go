@@ -677,7 +677,9 @@ type UndoRolloutResponse struct {
 	// The operation to watch with WatchOperation. Empty for a dry run.
 	Operation string `protobuf:"bytes,5,opt,name=operation,proto3" json:"operation,omitempty"`
 	// The replaced secrets and removed access that the rollback brings back.
-	Warnings      []*PoolWarning `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings []*PoolWarning `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// Human-readable remarks that need no action.
+	Notes         []string `protobuf:"bytes,7,rep,name=notes,proto3" json:"notes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -750,6 +752,13 @@ func (x *UndoRolloutResponse) GetOperation() string {
 func (x *UndoRolloutResponse) GetWarnings() []*PoolWarning {
 	if x != nil {
 		return x.Warnings
+	}
+	return nil
+}
+
+func (x *UndoRolloutResponse) GetNotes() []string {
+	if x != nil {
+		return x.Notes
 	}
 	return nil
 }
@@ -960,14 +969,15 @@ const file_doproxy_v1_rollout_service_proto_rawDesc = "" +
 	"generation\x12\"\n" +
 	"\n" +
 	"request_id\x18\x04 \x01(\tB\x03\xe0A\x01R\trequestId\x12(\n" +
-	"\rvalidate_only\x18\x05 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"\xb4\x02\n" +
+	"\rvalidate_only\x18\x05 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"\xca\x02\n" +
 	"\x13UndoRolloutResponse\x12-\n" +
 	"\arollout\x18\x01 \x01(\v2\x13.doproxy.v1.RolloutR\arollout\x12/\n" +
 	"\x13restored_generation\x18\x02 \x01(\x03R\x12restoredGeneration\x121\n" +
 	"\achanges\x18\x03 \x03(\v2\x17.doproxy.v1.FieldChangeR\achanges\x127\n" +
 	"\bforecast\x18\x04 \x01(\v2\x1b.doproxy.v1.RolloutForecastR\bforecast\x12\x1c\n" +
 	"\toperation\x18\x05 \x01(\tR\toperation\x123\n" +
-	"\bwarnings\x18\x06 \x03(\v2\x17.doproxy.v1.PoolWarningR\bwarnings\"\xb7\x01\n" +
+	"\bwarnings\x18\x06 \x03(\v2\x17.doproxy.v1.PoolWarningR\bwarnings\x12\x14\n" +
+	"\x05notes\x18\a \x03(\tR\x05notes\"\xb7\x01\n" +
 	"\x15RestartRolloutRequest\x12+\n" +
 	"\x04name\x18\x01 \x01(\tB\x17\xe0A\x02\xfaA\x11\n" +
 	"\x0fdoproxy/RolloutR\x04name\x12#\n" +

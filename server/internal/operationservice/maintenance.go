@@ -44,6 +44,7 @@ func (s *Service) maintenanceStep(step change.Step) operation {
 			m.Message = "the change has not reached every HAProxy yet"
 			return m, end, api.ChangeRefused(api.PoolName(p.Name), behind, &pb.Progress{Done: true}, isLate)
 		}
+		end = time.Time{} // the leader may write the pool again, which gets a timeout of its own
 		m.State = pb.Operation_STATE_SUCCEEDED
 		return m, time.Time{}, nil
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/doproxy/doproxy/server/internal/scope"
 	"github.com/doproxy/doproxy/server/internal/txn"
 	"github.com/doproxy/doproxy/server/internal/view"
+	"github.com/doproxy/doproxy/server/internal/warning"
 )
 
 // GetRollout implements pb.RolloutServiceServer.
@@ -286,6 +287,7 @@ func (s *Service) UndoRollout(ctx context.Context, req *pb.UndoRolloutRequest) (
 			return nil, err
 		}
 		m := &pb.UndoRolloutResponse{RestoredGeneration: restored.Number, Changes: api.TemplateChanges(c.st.Meta, c.pool.Template, next.Template)}
+		m.Notes = warning.NoteKeptMaintenance(c.pool)
 		for _, other := range api.PoolChanges(c.st.Meta, c.pool, &next) {
 			if !strings.HasPrefix(other.GetField(), "template.") {
 				m.Changes = append(m.Changes, other)
