@@ -1,6 +1,7 @@
 package agent_test
 
 import (
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -195,6 +196,17 @@ func TestMaintenanceAndRestore(t *testing.T) {
 		if got := d.State().Pools.Get("web").ManualMaintenance; got == nil || got.String() != want.String() {
 			t.Errorf("got the maintenance %v, want %v", got, &want)
 		}
+	})
+}
+
+func TestOnlyAdminRestoresMaintenance(t *testing.T) {
+	runDeployTest(t, agenttest.Options{}, func(d deployTest) {
+		const saved = "min: 1\nmanual_maintenance: [{pool: web, caller: 'token:alice', time: '%s'}]"
+		d.Doproxy("apply", "-f", d.sizedFile("min: 1"))
+		backup := d.sizedFile(fmt.Sprintf(saved, "2000-01-01T00:00:00Z"))
+		d.expect(8, "have an admin restore it", "restore", "--yes", "-f", backup, "--token-file", d.pipelineToken())
+		d.expect(2, "must be a time", "restore", "--yes", "-f", d.sizedFile(fmt.Sprintf(saved, "noon")))
+		d.expectPage(false)
 	})
 }
 

@@ -34,5 +34,4 @@ var guesses = map[string]string{
 	"console":       "`doproxy run POOL -- COMMAND` opens a console in a new container",
 	"validate":      "`doproxy apply FILE --dry-run` checks a file, and `doproxy launch FILE --dry-run` does so without a cluster",
 	"docs":          "`doproxy help docs` shows the manual",
-	"maintenance":   "set the pool's backend.maintenance.enabled to true or false, and run `doproxy apply FILE`",
 }

@@ -36,7 +36,7 @@ func TestGuessedCommands(t *testing.T) {
 		{"stop web", ExitUsage, "`doproxy scale POOL 0`"},
 		{"config", ExitUsage, "`doproxy pool show POOL -o yaml`"},
 		{"login", ExitUsage, "`doproxy access join`"},
-		{"maintenance web", ExitUsage, "backend.maintenance.enabled"},
+		{"maintenance web", ExitUsage, "`doproxy maintenance --help`"},
 		{"env set A=b", ExitUsage, "template.container.env"},
 		{"domains add www.example.com", ExitUsage, "backend.hosts"},
 		{"secrets import", ExitUsage, "`doproxy secret set POOL -f FILE`"},
