@@ -55,6 +55,12 @@ func isSameEndpoint(a, b Backend) bool { return isSameBackend(b.WithEndpoint(a.E
 
 // BackendOf returns the pool's backend as it is for a droplet: with the endpoint of the droplet's template.
 func (p *Pool) BackendOf(d *Droplet) Backend {
+	b := p.backendOfTemplate(d)
+	b.HealthHost = p.healthHost(b.HealthHost, d.TemplateHash)
+	return b
+}
+
+func (p *Pool) backendOfTemplate(d *Droplet) Backend {
 	for i := range p.FormerEndpoints {
 		former := &p.FormerEndpoints[i]
 		isAdopted := d.TemplateHash == ""
@@ -70,7 +76,7 @@ func (p *Pool) RestoreTemplate(g *Generation) {
 	if len(p.SizingChanges) > 0 {
 		*p = *p.sizedFor(g.Number)
 	}
-	p.Backend = p.BackendOf(&Droplet{TemplateHash: g.Template.Hashes()[0]})
+	p.Backend = p.backendOfTemplate(&Droplet{TemplateHash: g.Template.Hashes()[0]})
 	project := p.Template.Project // it belongs to no generation
 	p.Template = g.Template.WithCredentialsOf(&p.Template)
 	p.Template.Project = project
@@ -108,7 +114,7 @@ func KeepEndpoints(st *State, next *Pool, now time.Time) {
 	for _, e := range next.FormerEndpoints {
 		known = append(known, e.TemplateHashes...)
 	}
-	backend := former.Backend
+	backend := former.formerBackend(next)
 	if staged := st.StagedBackends.Get(former.Name); staged.IsPending() {
 		backend = staged.FormerBackend(former) // what changes it has not proved itself
 	}
@@ -139,7 +145,8 @@ func IsServedAlike(a, b Pools) bool {
 		p, q := a.Get(name), b.Get(name)
 		if p == nil || q == nil || !reflect.DeepEqual(&p.PoolSpec, &q.PoolSpec) || !reflect.DeepEqual(p.FormerEndpoints, q.FormerEndpoints) ||
 			!slices.Equal(p.PendingRoutes, q.PendingRoutes) || !reflect.DeepEqual(p.Shift, q.Shift) ||
-			!reflect.DeepEqual(p.MovingOptions, q.MovingOptions) || p.IsInMaintenance() != q.IsInMaintenance() {
+			!reflect.DeepEqual(p.MovingOptions, q.MovingOptions) || p.IsInMaintenance() != q.IsInMaintenance() ||
+			!reflect.DeepEqual(p.Rename, q.Rename) {
 			return false
 		}
 	}

@@ -122,6 +122,8 @@ type Pool struct {
 	PendingRoutes []PendingRoute `json:"pending_routes,omitempty"`
 	// MovingOptions are the options that move here with PendingRoutes, by the pool that applies them until then.
 	MovingOptions map[string]Backend `json:"moving_options,omitempty"`
+	// Rename is nil unless the main host has changed, and droplets may reject it. A server begins it, and the leader advances it.
+	Rename *Rename `json:"rename,omitempty"`
 	// Shift is nil while the weights of Backend.Split are in effect. A server begins it, and the leader advances it.
 	Shift *Shift `json:"shift,omitempty"`
 

@@ -75,7 +75,7 @@ func (s *StagedBackend) FormerBackend(p *Pool) Backend { return s.Former.withReq
 // A further change joins one that is under way: the first node stays, and the others go on with what they have.
 func StageBackend(st *State, next *Pool, now time.Time) *StagedBackend {
 	known := st.StagedBackends.Get(next.Name)
-	staged := StagedBackend{Pool: next.Name, Former: st.Pools.Get(next.Name).Backend, Since: now}
+	staged := StagedBackend{Pool: next.Name, Former: st.Pools.Get(next.Name).formerBackend(next), Since: now}
 	if known != nil {
 		staged.Mod = known.Mod
 	}

@@ -56,16 +56,10 @@ func (p Prober) Probe(ctx context.Context, state *inventory.State, d *inventory.
 	if pool == nil || pool.Backend.TCPPort != 0 || pool.IsInMaintenance() {
 		return false, nil
 	}
-	var only inventory.State
-	only.Pools.Set(pool.Name, pool)
-	only.Droplets.Set(d.Name, d)
-	b := haproxy.Wanted(haproxy.Config{Region: regionOf(p.Base, state, p.Node)}, only.Pools, only.Droplets).Backends[0]
-	if len(b.Servers) == 0 {
+	address, backend, isReachable := p.serverOf(state, pool, d)
+	if !isReachable {
 		return false, nil
 	}
-	s := &b.Servers[0]
-	address := netip.AddrPortFrom(s.Address, s.Port)
-	backend := b.For(s)
 
 	if len(pool.RolloutChecks()) > 0 {
 		return p.runChecks(ctx, state, pool, address, &backend)
@@ -79,6 +73,19 @@ func (p Prober) Probe(ctx context.Context, state *inventory.State, d *inventory.
 		return false, nil
 	}
 	return true, err
+}
+
+// serverOf returns where and how this node's HAProxy reaches a droplet.
+func (p Prober) serverOf(state *inventory.State, pool *inventory.Pool, d *inventory.Droplet) (netip.AddrPort, haproxy.Backend, bool) {
+	var only inventory.State
+	only.Pools.Set(pool.Name, pool)
+	only.Droplets.Set(d.Name, d)
+	b := haproxy.Wanted(haproxy.Config{Region: regionOf(p.Base, state, p.Node)}, only.Pools, only.Droplets).Backends[0]
+	if len(b.Servers) == 0 {
+		return netip.AddrPort{}, haproxy.Backend{}, false
+	}
+	s := &b.Servers[0]
+	return netip.AddrPortFrom(s.Address, s.Port), b.For(s), true
 }
 
 // judgeStatus returns the failure that a status means for a page that doproxy chose.

@@ -9,7 +9,9 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -192,6 +194,10 @@ func (a *app) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	delay, status := a.responses.Load().next(r.URL.Path)
+	if allowed := a.responses.Load().behaviour.AllowedHosts; allowed != "" && !slices.Contains(strings.Split(allowed, ","), r.Host) {
+		http.Error(w, "invalid host", http.StatusBadRequest)
+		return
+	}
 	if a.responses.Load().behaviour.ForceSSL && r.Header.Get("X-Forwarded-Proto") != "https" {
 		w.Header().Set("Location", "https://"+r.Host+r.URL.RequestURI())
 		status = http.StatusMovedPermanently

@@ -42,6 +42,8 @@ type Behaviour struct {
 	Status int `json:"status"`
 	// ForceSSL redirects every request without "X-Forwarded-Proto: https", health checks too, as Rails does.
 	ForceSSL bool `json:"force_ssl,omitempty"`
+	// AllowedHosts is a comma-separated list of names. Requests for others get 400, health checks too, as in Django. Empty allows all.
+	AllowedHosts string `json:"allowed_hosts,omitempty"`
 	// HangsAt is a path whose requests never get a response, as when a database is locked.
 	HangsAt string `json:"hangs_at,omitempty"`
 	// HideAddresses keeps addresses out of the API's answers though the droplet is

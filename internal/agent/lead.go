@@ -22,6 +22,7 @@ import (
 	"github.com/doproxy/doproxy/internal/controller/firewall"
 	"github.com/doproxy/doproxy/internal/controller/firstrelease"
 	"github.com/doproxy/doproxy/internal/controller/hangcheck"
+	"github.com/doproxy/doproxy/internal/controller/hostcheck"
 	"github.com/doproxy/doproxy/internal/controller/incident"
 	"github.com/doproxy/doproxy/internal/controller/jobs"
 	"github.com/doproxy/doproxy/internal/controller/probes"
@@ -197,7 +198,7 @@ func (a *agent) lead(ctx context.Context, term election.Term) error {
 		project.New(account), shift.New(a.keys, pools.Probes, pools.Probe), release.New(a.keys, a.o.Units),
 		fleet.NewMembersWithResolver(a.keys, account, a.o.Resolver), pullcheck.New(a.secrets, a.o.Registry),
 		firstrelease.New(a.keys, pools.Probes, pools.ProbeChange),
-		hangcheck.New(pools.Probes, pools.Probe),
+		hangcheck.New(pools.Probes, pools.Probe), hostcheck.New(a.keys, a.prober().ProbeHost),
 	}
 	if !a.cfg.NoCloud { // these call DigitalOcean regardless of the configuration
 		scopes.Go(func() { a.watchScopes(scopesCtx, cloud) })

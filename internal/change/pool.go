@@ -179,7 +179,8 @@ func isSettled(p *pb.Pool) bool {
 		return false
 	}
 	awaitsRoutes := hasCondition(p, condition.RoutePending, condition.RouteBlocked)
-	return hasDesiredDroplets(p) && isBackendApplied(p) && !awaitsRoutes
+	rejectsName := hasCondition(p, condition.RedirectBlocked) || p.GetTrafficProblem().GetType() == string(condition.HostRejected)
+	return hasDesiredDroplets(p) && isBackendApplied(p) && !awaitsRoutes && !rejectsName
 }
 
 // hasDesiredDroplets reports whether a pool has exactly its desired droplets, all healthy and up to date.

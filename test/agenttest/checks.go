@@ -20,7 +20,7 @@ type checkState struct {
 
 // checkRules are a backend's settings for health checks.
 type checkRules struct {
-	url        string
+	target     checkTarget
 	interval   time.Duration
 	timeout    time.Duration
 	rise, fall int
@@ -35,7 +35,7 @@ func (h *HAProxy) checkUntilRemoved(ctx context.Context, key string, s *server) 
 		}
 
 		waiting, cancel := context.WithTimeout(ctx, rules.timeout)
-		_, err := h.call(waiting, s, rules.url)
+		_, err := h.call(waiting, s, rules.target.url, rules.target.host)
 		cancel()
 		h.mu.Lock()
 		s.recordRealisticCheck(err, rules)
@@ -60,7 +60,7 @@ func (h *HAProxy) nextCheck(key string, s *server) (rules checkRules, isPresent 
 
 	backend := h.findBackend(s.pool)
 	return checkRules{
-		url: s.healthURL, interval: s.interval, timeout: h.config.Timeouts.WithDefaults().Check,
+		target: s.target, interval: s.interval, timeout: h.config.Timeouts.WithDefaults().Check,
 		rise: cmp.Or(backend.CheckRise, checkRise), fall: cmp.Or(backend.CheckFall, checkFall),
 	}, true
 }

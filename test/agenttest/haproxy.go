@@ -62,7 +62,7 @@ type server struct {
 	address   string // with the port
 	name      string
 	hostname  string
-	healthURL string
+	target    checkTarget
 	health    haproxy.ServerHealth
 	sampled   haproxy.ServerHealth // health at the last sample
 	failures  int                  // of checks in a row
@@ -74,6 +74,9 @@ type server struct {
 	checks    checkState              // only with Options.RealisticChecks
 	share     share                   // only for requests of a Frontend
 }
+
+// checkTarget is what a health check requests.
+type checkTarget struct{ url, host string }
 
 const (
 	checkInterval = 2 * time.Second
@@ -110,15 +113,15 @@ func (h *HAProxy) CutAll(isCut bool) {
 	h.isCutOff = isCut
 }
 
-// call sends a request to a server.
-func (h *HAProxy) call(ctx context.Context, s *server, url string) (string, error) {
+// call sends a request to a server. An empty host is that of the URL.
+func (h *HAProxy) call(ctx context.Context, s *server, url, host string) (string, error) {
 	h.mu.Lock()
 	isCut := h.isCutOff || h.cut[s.hostname]
 	h.mu.Unlock()
 	if isCut {
 		return "", syscall.ECONNREFUSED
 	}
-	return get(ctx, h.client, url)
+	return getWithHost(ctx, h.client, url, host)
 }
 
 // serveIfWell is the shortcut of dosim.Sim.ServeIfWell for a server that HAProxy reaches. h.mu is held.
@@ -247,7 +250,7 @@ func (h *HAProxy) forward(ctx context.Context, s *server, path string, needsBody
 	}
 	s.health.Sessions++
 	h.mu.Unlock()
-	answer, err := h.call(ctx, s, "http://"+s.address+path)
+	answer, err := h.call(ctx, s, "http://"+s.address+path, "")
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	s.health.Sessions--
@@ -304,7 +307,8 @@ func (h *HAProxy) apply(cfg haproxy.Config) error {
 				known = &server{pool: b.Name, name: s.Name, address: address, isNew: true}
 			}
 			checked := netip.AddrPortFrom(s.Address, cmp.Or(b.For(&s).HealthCheckPort, s.Port))
-			known.hostname, known.healthURL = s.Hostname, "http://"+checked.String()+b.For(&s).HealthCheckPath
+			known.hostname = s.Hostname
+			known.target = checkTarget{url: "http://" + checked.String() + b.For(&s).HealthCheckPath, host: b.For(&s).HealthCheckHost}
 			if known.health.Weight == 0 {
 				known.share = share{since: time.Now(), ramp: s.Ramp}
 			}
@@ -340,12 +344,12 @@ func (h *HAProxy) run(ctx context.Context) {
 			if s.health.Checked {
 				s.nextCheck = now.Add(s.interval)
 			}
-			url, worker := s.healthURL, h.worker
-			if h.serveIfWell(s, strings.TrimPrefix(url, "http://"+s.address)) {
+			target, worker := s.target, h.worker
+			if h.serveIfWell(s, strings.TrimPrefix(target.url, "http://"+s.address)) {
 				s.recordCheck(nil)
 				continue
 			}
-			checks.Go(func() { h.check(ctx, s, url, worker) })
+			checks.Go(func() { h.check(ctx, s, target, worker) })
 		}
 		h.mu.Unlock()
 		checks.Wait()
@@ -357,10 +361,10 @@ func (h *HAProxy) run(ctx context.Context) {
 	}
 }
 
-func (h *HAProxy) check(ctx context.Context, s *server, url string, worker int) {
+func (h *HAProxy) check(ctx context.Context, s *server, target checkTarget, worker int) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	_, err := h.call(ctx, s, url)
+	_, err := h.call(ctx, s, target.url, target.host)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.worker != worker {

@@ -1,6 +1,7 @@
 package agenttest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -69,10 +70,15 @@ func (l *listener) Close() error {
 
 // get returns the body of a good answer.
 func get(ctx context.Context, client http.RoundTripper, url string) (string, error) {
+	return getWithHost(ctx, client, url, "")
+}
+
+func getWithHost(ctx context.Context, client http.RoundTripper, url, host string) (string, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
 	if err != nil {
 		return "", err
 	}
+	request.Host = cmp.Or(host, request.Host)
 	response, err := client.RoundTrip(request)
 	if err != nil {
 		return "", err

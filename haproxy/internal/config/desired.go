@@ -28,7 +28,7 @@ func Wanted(base Config, pools inventory.Pools, droplets inventory.Droplets) Con
 
 // desiredConfig is Wanted for a whole state, whose rollouts also say which releases were rolled back.
 func desiredConfig(base Config, state *inventory.State) Config {
-	pools, droplets := treatment.WithMovingOptions(state.Pools), state.Droplets
+	pools, droplets := treatment.Served(state.Pools), state.Droplets
 	base.Backends, base.Counted, base.ComparesSessions = make([]Backend, 0, pools.Len()), nil, false
 	servers := make(map[string][]Server, pools.Len())
 	for d := range droplets.Values() {
@@ -123,7 +123,7 @@ func serverOf(state *inventory.State, d *inventory.Droplet, base *Config) (Serve
 		return Server{}, false
 	}
 	region, backend := base.Region, &p.Backend
-	if len(p.FormerEndpoints) > 0 {
+	if len(p.FormerEndpoints) > 0 || p.Rename != nil {
 		backend = new(p.BackendOf(d))
 	}
 	address, ok := addressFrom(region, backend, d)

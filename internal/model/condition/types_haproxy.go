@@ -9,6 +9,9 @@ const (
 	HAProxyRefused    inventory.EventType = "haproxy.refused"
 	HAProxyUntimed    inventory.EventType = "haproxy.untimed"
 	BackendReverted   inventory.EventType = "backend.reverted"
+	HostRejected      inventory.EventType = "host.rejected"
+	RedirectBlocked   inventory.EventType = "redirect.blocked"
+	RedirectPending   inventory.EventType = "redirect.pending"
 	RouteBlocked      inventory.EventType = "route.blocked"
 	RoutePending      inventory.EventType = "route.pending"
 	TrafficHeld       inventory.EventType = "traffic.held"
@@ -90,6 +93,30 @@ var haproxyTypes = []Entry{
 		Meaning:  "A backend change failed on the first node and was rolled back.",
 		Fix:      "Correct the backend and apply it again.",
 		Paging:   Paging{AddsImpact: true},
+		Guide:    Guide{Links: []Link{ToRouting}},
+		Progress: Unrelated,
+	},
+	{
+		Type: HostRejected, Kind: Condition, Severity: Critical,
+		Meaning:   "A site was renamed, and its application rejects the new name, so clients of that name get errors.",
+		Fix:       "Allow the name in the application, or put the old name first in `backend.hosts` again.",
+		Traits:    ClientImpact,
+		Paging:    Paging{NeedsAction: true},
+		Guide:     Guide{Links: []Link{ToRouting}},
+		Progress:  Unrelated,
+		StateNote: "failing",
+	},
+	{
+		Type: RedirectBlocked, Kind: Condition, Severity: Warning,
+		Meaning:  "Two names of a site were swapped, but the earlier redirect stays, because the application rejects the new main name.",
+		Fix:      "Allow the name in the application, or put the old name first in `backend.hosts` again.",
+		Guide:    Guide{Links: []Link{ToRouting}},
+		Progress: Unrelated,
+	},
+	{
+		Type: RedirectPending, Kind: Condition, Severity: Info,
+		Meaning:  "A renamed site keeps serving its old name until a rollout has replaced the droplets that reject the new one.",
+		Fix:      noFix,
 		Guide:    Guide{Links: []Link{ToRouting}},
 		Progress: Unrelated,
 	},

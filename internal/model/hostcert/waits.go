@@ -53,30 +53,7 @@ func HeldRedirects(st *inventory.State) (held []string) {
 	t := New(st, time.Time{})
 	return slices.DeleteFunc(held, func(host string) bool {
 		target := t.targets[host]
-		return !t.isAwaited(target) || t.https.KeepsPlainHTTP(target) || t.wouldExpose(host, target)
-	})
-}
-
-// wouldExpose reports whether serving a host in place of its target could bypass an access rule or a denial that only the target has.
-func (t *Table) wouldExpose(host, target string) bool {
-	isOnlyForTarget := func(names ...string) bool { return matchesAny(names, target) && !matchesAny(names, host) }
-	for p := range t.st.Pools.Values() {
-		b := &p.Backend
-		isBypassed := isOnlyForTarget(b.ClientHosts()...)
-		if isBypassed && len(b.Access) > 0 {
-			return true
-		}
-		if slices.ContainsFunc(b.Rules, func(r inventory.Rule) bool { return r.Deny && (isBypassed || isOnlyForTarget(r.Host)) }) {
-			return true
-		}
-	}
-	return false
-}
-
-func matchesAny(names []string, host string) bool {
-	return slices.ContainsFunc(names, func(name string) bool {
-		route := routing.Match{Host: inventory.CanonicalHost(name)}
-		return route.CoversHost(host)
+		return !t.isAwaited(target) || t.https.KeepsPlainHTTP(target) || routing.WouldExpose(st.Pools, host, target)
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/doproxy/doproxy/internal/model/hostcert"
+	"github.com/doproxy/doproxy/internal/model/rename"
 	"github.com/doproxy/doproxy/internal/model/routing"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -25,7 +26,7 @@ type Site struct {
 func NewSite(st *inventory.State) *Site {
 	held := hostcert.HeldRedirects(st)
 	st = &inventory.State{
-		Pools: WithMovingOptions(st.Pools), Settings: st.Settings, SiteCertificates: st.SiteCertificates, ACMEAccount: st.ACMEAccount,
+		Pools: Served(st.Pools), Settings: st.Settings, SiteCertificates: st.SiteCertificates, ACMEAccount: st.ACMEAccount,
 	}
 	s := &Site{Router: routing.NewRouter(routing.PoolsOf(st.Pools)), st: st, heldRedirects: held}
 	if st.Settings != nil {
@@ -34,13 +35,19 @@ func NewSite(st *inventory.State) *Site {
 	return s
 }
 
-// Declared returns the pools and settings of a state as they are meant to last: without maintenance and pending routes.
+// Served returns the pools as load balancers serve them while routes move and redirects wait.
+func Served(pools inventory.Pools) inventory.Pools {
+	return WithMovingOptions(rename.WithHeldRedirects(pools))
+}
+
+// Declared returns the pools and settings of a state as they are meant to last: without maintenance, pending routes and held redirects.
 func Declared(st *inventory.State) *inventory.State {
 	declared := WithoutMaintenance(st)
 	for name, p := range st.Pools.All() {
-		if len(p.PendingRoutes) > 0 {
+		if len(p.PendingRoutes) > 0 || p.Rename.IsHolding() {
 			settled := *declared.Pools.Get(name)
 			settled.PendingRoutes = nil
+			settled.Rename = nil
 			declared.Pools.Set(name, &settled)
 		}
 	}

@@ -28,6 +28,7 @@ func (s *Service) warnOfFile(ctx context.Context, st *inventory.State, w *edit.P
 	}
 	add(warning.ForEndedMaintenance(caller, before, next))
 	add(warning.ForOverriddenEnv(next))
+	response.Notes = append(response.Notes, warning.NoteHeldRedirect(st, next, planned)...)
 	if !w.HasDesired() {
 		add(warning.ForLowerMin(before, next, func() inventory.MicroDollars { return view.SteadyCost(st, next) }))
 	}

@@ -32,6 +32,7 @@ func OfTraffic(st *inventory.State, p *inventory.Pool, now time.Time) *inventory
 	if serving == unhealthy {
 		reach = reachOf(st, p.Name)
 	}
+	renamed := OfRename(st, p)
 	switch {
 	case p.IsInMaintenance():
 		return new(ofMaintenance(p))
@@ -49,6 +50,8 @@ func OfTraffic(st *inventory.State, p *inventory.Pool, now time.Time) *inventory
 		return found(inventory.EventPoolDown, reach.describeOutage(noun), cmp.Or(reach.fix(noun), inspect))
 	case isFailing:
 		return found(describeErrors(st, p, rate))
+	case renamed != nil && renamed.Type == condition.HostRejected:
+		return renamed
 	case serving == unhealthy:
 		return found(inventory.EventPoolDegraded, reach.describeDetour(noun), reach.fix(noun))
 	case unhealthy > 0:

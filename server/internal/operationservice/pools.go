@@ -86,7 +86,7 @@ func (s *Service) poolOperation(pool, kind string) operation {
 		return m, explainDrain(m, st, p, now, next), err
 	}
 	if kind == api.OperationApply {
-		return withTrialEvidence(pool, withFirewall(pool, withRouteMove(pool, withKilledWorkers(op, pool))))
+		return withRename(pool, withTrialEvidence(pool, withFirewall(pool, withRouteMove(pool, withKilledWorkers(op, pool)))))
 	}
 	return withKilledWorkers(op, pool)
 }

@@ -17,8 +17,9 @@ import (
 // the wait for a pool's droplets after its rollout.
 func (s *Service) releaseOperation(pool string, generation int64, size func(pool string) operation) operation {
 	w := s.newReleaseWait(pool, generation, size)
+	progress := withRename(pool, w.progress)
 	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
-		op, next, err := w.progress(st, now)
+		op, next, err := progress(st, now)
 		if err != nil || op.GetState() != pb.Operation_STATE_SUCCEEDED {
 			return op, next, err
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/doproxy/doproxy/internal/keyring/secrets"
 	"github.com/doproxy/doproxy/internal/model/conflict"
 	"github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/internal/model/rename"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -203,6 +204,7 @@ func (r *Releaser) Begin(ctx context.Context, st *inventory.State, in release.In
 	}
 
 	w.Pool.SetBy = SetByAfter(ctx, current, w.Pool)
+	w.Pool.Rename = rename.After(st, w.Pool, now)
 	r.Store.PutPool(tx, current, w.Pool) // it only guards a pool that is unchanged
 	others := w
 	others.Pool = nil

@@ -296,7 +296,7 @@ func (s *Service) UndoRollout(ctx context.Context, req *pb.UndoRolloutRequest) (
 		if m.Rollout, m.Forecast, err = s.beginRollout(ctx, c, intent); err != nil {
 			return nil, err
 		}
-		m.Warnings = undoWarnings(c, intent)
+		m.Warnings = append(undoWarnings(c, intent), warning.ForRollbackOfRename(c.st, c.pool, restored)...)
 		c.event = &inventory.Event{Type: condition.RolloutUndone, Pool: next.Name, Message: fmt.Sprintf(
 			"generation %d rolls back to the template of generation %d, by request", m.Rollout.Generation, restored.Number)}
 		if !req.GetValidateOnly() {

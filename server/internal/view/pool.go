@@ -159,7 +159,7 @@ func (b *Builder) FullPool(st *inventory.State, p *inventory.Pool, hasSecrets bo
 	b.SetStatus(m, st, p)
 	m.Conditions = api.ConditionsToProto(
 		slices.Concat(condition.Blockers(st, p), condition.ReportedFor(st, p.Name), condition.RejectingNodes(st, p),
-			pending.FirewallConditions(st, p), running.Compare(st, p).Conditions()))
+			pending.FirewallConditions(st, p), running.Compare(st, p).Conditions(), condition.OfHeldRedirect(st, p)))
 	m.LaggingNodes = LaggingNodes(st, p)
 	m.StagedBackend = api.StagedBackendToProto(st.StagedBackends.Get(p.Name))
 	return m
