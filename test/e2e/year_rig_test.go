@@ -36,10 +36,11 @@ type year struct {
 	database        *database
 	alice, pipeline *laptop
 
-	store             string
-	emptyAccount      map[string][]string
-	copies            []string // the folders with the files of earlier days
-	version, password string   // what the site must run
+	store                   string
+	emptyAccount            map[string][]string
+	copies                  []string // the folders with the files of earlier days
+	version, password, text string   // what the site must run
+	isTextSecret            bool     // whether the secrets file has TEXT
 }
 
 func newYear(t *testing.T, store string) *year {
@@ -49,7 +50,8 @@ func newYear(t *testing.T, store string) *year {
 		o.LimitedTokens[nextToken] = o.LimitedTokens[launchToken]
 	})
 	y := &year{
-		launchedSite: launchedSite{s.laptop, firstReservedIP, s.ca}, containers: s, store: store, version: "v1", password: "first-password",
+		launchedSite: launchedSite{s.laptop, firstReservedIP, s.ca}, containers: s, store: store,
+		version: "v1", password: "first-password", text: "sandbox", isTextSecret: true,
 	}
 	y.database = startDatabase(t, s.hub, y.password)
 	y.emptyAccount = y.account()
@@ -173,6 +175,42 @@ func (y *year) followFix(problemType string) string {
 	return out
 }
 
+// failAtEnd reports a failure on which no later step depends, so that those still run.
+func (y *year) failAtEnd(format string, args ...any) {
+	y.t.Helper()
+	y.t.Logf("FAILED: "+format, args...)
+	y.t.Cleanup(func() { y.t.Errorf(format, args...) })
+}
+
+// checkOutput checks that one line of a command's output has all the texts.
+func (y *year) checkOutput(out string, texts ...string) {
+	y.t.Helper()
+	for line := range strings.Lines(out) {
+		isMissing := func(text string) bool { return !strings.Contains(line, text) }
+		if !slices.ContainsFunc(texts, isMissing) {
+			return
+		}
+	}
+	y.failAtEnd("got %s\nwant a line with %q", out, texts)
+}
+
+// checkExit runs a script on a laptop, checks its exit code, and returns its output.
+func (y *year) checkExit(l *laptop, want int, script string) string {
+	y.t.Helper()
+	out, got := l.try(script)
+	if got != want {
+		y.failAtEnd("%s: got the exit code %d, want %d", script, got, want)
+	}
+	return out
+}
+
+// followAdvice checks that some output names a command, and runs it.
+func (y *year) followAdvice(out, command string) {
+	y.t.Helper()
+	y.checkOutput(out, "`"+command+"`")
+	y.typed(command)
+}
+
 // manual returns the first shell block after a heading.
 func (y *year) manual(page, heading string) string {
 	y.t.Helper()
@@ -198,12 +236,21 @@ func (y *year) read(name string) string {
 	return string(text)
 }
 
-// apply edits the pool file with pairs of old and new text, and applies it.
-func (y *year) apply(edits ...string) {
+func (y *year) writeSecrets(password string) {
+	secrets := "PASSWORD=" + password + "\n"
+	if y.isTextSecret {
+		secrets += "TEXT=" + y.text + "\n"
+	}
+	y.write("secrets.env", secrets)
+}
+
+// apply edits the pool file with pairs of old and new text, applies it, and returns the output.
+func (y *year) apply(edits ...string) string {
 	y.t.Helper()
 	y.write("pools.yml", strings.NewReplacer(edits...).Replace(y.read("pools.yml")))
-	y.typed("doproxy apply --yes -f pools.yml")
+	out := y.typed("doproxy apply --yes -f pools.yml")
 	y.keepCopy()
+	return out
 }
 
 func (y *year) keepCopy() {
@@ -212,7 +259,7 @@ func (y *year) keepCopy() {
 	y.copies = append(y.copies, folder)
 }
 
-// copiesWithOldPassword returns one copy for each password that was revoked.
+// copiesWithOldPassword returns one copy for each secrets file whose password was revoked.
 func (y *year) copiesWithOldPassword() []string {
 	old := slices.DeleteFunc(slices.Clone(y.copies), func(folder string) bool { return strings.Contains(y.read(folder+"/secrets.env"), y.password) })
 	return slices.CompactFunc(old, func(a, b string) bool { return y.read(a+"/secrets.env") == y.read(b+"/secrets.env") })
@@ -286,10 +333,10 @@ func (y *year) get(address, url, user string) visit {
 	return visit{response.Request.URL.Host, response.StatusCode, string(text)}
 }
 
-// wantRelease checks the version and the password of the application at an address.
+// wantRelease checks the version, the password and the text of the application at an address.
 func (y *year) wantRelease(address string) {
 	y.t.Helper()
-	want := y.version + "|" + y.password + "|"
+	want := y.version + "|" + y.password + "|" + y.text
 	for range 6 {
 		if got := y.get(address, "https://"+site, "").body; got != want {
 			y.t.Fatalf("%s: got the response %q, want %q", address, got, want)
@@ -307,6 +354,16 @@ func (y *year) wantAdminPage(user string, want int) {
 	}
 }
 
+func (y *year) awaitStatusCode(want int) {
+	y.t.Helper()
+	eventually(y.t, "visitors get "+http.StatusText(want), func() error {
+		if got := y.get(y.address, "https://"+site, "").status; got != want {
+			return fmt.Errorf("got the status %d, want %d", got, want)
+		}
+		return nil
+	})
+}
+
 func (y *year) awaitRedirect(want string) {
 	y.await("the old name redirects", func() error {
 		if got := y.currentHost(); got != want {
@@ -318,7 +375,7 @@ func (y *year) awaitRedirect(want string) {
 
 // awaitServing waits until the pool web has a number of droplets, all of which serve.
 func (y *year) awaitServing(count int) {
-	y.await("the pool autoscales", func() error {
+	y.await("the pool reaches its size", func() error {
 		var list struct{ Droplets []struct{ Phase string } }
 		if err := json.Unmarshal([]byte(y.output("droplet", "list", "web", "-o", "json")), &list); err != nil {
 			return err

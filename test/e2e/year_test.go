@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 )
 
 //test:schedule alone (one lost request fails it)
@@ -27,9 +28,12 @@ func liveFirstYear(t *testing.T, store string) {
 	y.step("invite a colleague and a pipeline", y.invite)
 	y.withFailures("deploy a bad release", y.deployBadRelease)
 	y.step("deploy a good release", y.deployGoodRelease)
+	y.withFailures("move the database", y.moveDatabase) // while the pipeline's file is current
 	y.step("rotate the password", y.rotatePassword)
 	y.step("use the earlier files", y.useEarlierFiles)
+	y.step("move a secret to env", y.moveSecretToEnv)
 	y.step("rename the site", y.rename)
+	y.step("raise and lower min", y.raiseAndLowerMin)
 	y.step("autoscale", y.autoscale)
 	y.withFailures("lose the database", y.loseDatabase)
 	y.step("destroy "+y.holderName(), y.loseLoadBalancer)
@@ -62,7 +66,7 @@ const firstPoolFile = `pools:
 
 func (y *year) launch() {
 	y.write("registry.token", registryPassword)
-	y.write("secrets.env", "PASSWORD="+y.password+"\n")
+	y.writeSecrets(y.password)
 	y.write("pools.yml", simulatorAddress+fmt.Sprintf(firstPoolFile, y.image("v1")))
 	y.typed("doproxy launch --yes --store " + y.store + " pools.yml")
 	y.keepCopy()
@@ -102,6 +106,30 @@ func (y *year) deployGoodRelease() {
 	y.version = "v2"
 }
 
+// moveDatabase keeps visitors from writing to the database, whatever the pipeline does meanwhile.
+func (y *year) moveDatabase() {
+	y.typed("doproxy maintenance on web")
+	y.awaitStatusCode(http.StatusServiceUnavailable)
+	status, _ := y.try("doproxy status")
+	y.checkOutput(strings.ToLower(status), "maintenance")
+	y.database.awaitJobs() // the workers keep running
+	jobs := len(y.database.jobs())
+
+	y.checkExit(y.pipeline, 0, "doproxy apply -f pools.yml --yes --timeout 30m")
+	y.checkExit(y.pipeline, 8, "doproxy maintenance off web")
+	time.Sleep(2 * time.Second) // the end of maintenance would take up to a second to show
+	if got := y.get(y.address, "https://"+site, "").status; got != http.StatusServiceUnavailable {
+		y.failAtEnd("after the pipeline's commands: got the status %d, want 503", got)
+	}
+	if got := len(y.database.jobs()); got != jobs {
+		y.failAtEnd("got %d new jobs during maintenance, want none", got-jobs)
+	}
+
+	y.typed("doproxy maintenance off web")
+	y.awaitStatusCode(http.StatusOK)
+	y.settle()
+}
+
 func (y *year) rotatePassword() {
 	y.changePassword("second-password", func() { y.typed("echo second-password | doproxy secret set web PASSWORD") })
 }
@@ -109,7 +137,7 @@ func (y *year) rotatePassword() {
 // changePassword revokes the old password as soon as tellCluster has succeeded.
 func (y *year) changePassword(password string, tellCluster func()) {
 	y.database.accept(y.password, password)
-	y.write("secrets.env", "PASSWORD="+password+"\n")
+	y.writeSecrets(password)
 	tellCluster()
 
 	y.database.accept(password)
@@ -117,7 +145,7 @@ func (y *year) changePassword(password string, tellCluster func()) {
 	y.apply()
 }
 
-// useEarlierFiles checks that no copy of the files from an earlier day changes anything.
+// useEarlierFiles checks that no copy of the files from an earlier day changes anything. The last release must have changed the password.
 func (y *year) useEarlierFiles() {
 	before := y.stored()
 	for _, folder := range y.copies {
@@ -138,10 +166,38 @@ func (y *year) useEarlierFiles() {
 	y.wantIn(y.typed("doproxy rollback web --dry-run"), "brings back an earlier version of secret PASSWORD")
 }
 
+// moveSecretToEnv moves TEXT, and gives it a new value. The same release makes the application check its host name.
+func (y *year) moveSecretToEnv() {
+	y.isTextSecret = false
+	y.writeSecrets(y.password)
+	const secretsFile = "        secrets_file: secrets.env\n"
+	out := y.apply(secretsFile, secretsFile+"        env: {TEXT: live, ALLOWED_HOSTS: '"+site+"'}\n")
+
+	y.followAdvice(out, "doproxy secret delete web TEXT")
+	y.text = "live"
+}
+
+// rename changes the names and ALLOWED_HOSTS together. The old name stays allowed, because new droplets get it until the redirect begins.
 func (y *year) rename() {
-	y.apply("hosts: ["+site+"]", "hosts: ["+renamedSite+"]\n      redirect_hosts: ["+site+"]")
+	out := y.apply(
+		"hosts: ["+site+"]", "hosts: ["+renamedSite+"]\n      redirect_hosts: ["+site+"]",
+		"ALLOWED_HOSTS: '"+site, "ALLOWED_HOSTS: '"+renamedSite+","+site)
+	y.checkOutput(out, "keeps serving", site)
 	y.typed("doproxy operation follow siteCertificates." + renamedSite)
 	y.awaitRedirect(renamedSite)
+
+	y.checkOutput(y.checkExit(y.laptop, 0, "doproxy rollback web --dry-run"), "may reject", renamedSite)
+}
+
+// raiseAndLowerMin prepares for a busy day, before the pool autoscales.
+func (y *year) raiseAndLowerMin() {
+	y.apply("    min: 2\n", "    min: 3\n")
+	y.awaitServing(3)
+
+	out := y.apply("    min: 3\n", "    min: 2\n")
+	y.checkOutput(out, "keeps its 3 droplets")
+	y.followAdvice(out, "doproxy scale web 2")
+	y.awaitServing(2)
 }
 
 // autoscale sends three times the usual load for a while.
@@ -151,13 +207,22 @@ func (y *year) autoscale() {
 	rush := y.startVisitors("https://"+renamedSite, 40)
 	defer rush.stop()
 	y.awaitServing(3)
+	y.previewLowerMax()
 	rush.end()
 	y.awaitServing(2)
 }
 
+// previewLowerMax holds the pool at its three droplets, while a colleague tries a file that allows only two.
+func (y *year) previewLowerMax() {
+	y.typed("doproxy scale web 3 --for 6h")
+	y.write("smaller.yml", strings.Replace(y.read("pools.yml"), "    max: 3\n", "    max: 2\n", 1))
+	y.checkOutput(y.checkExit(y.laptop, 0, "doproxy apply --dry-run -f smaller.yml"), "max 2 cuts the size override of 3 droplets")
+	y.typed("doproxy autoscale release web")
+}
+
 func (y *year) loseDatabase() {
 	y.database.setDown(true)
-	y.wantIn(y.followFix("pool.errors"), "500")
+	y.checkOutput(y.followFix("pool.errors"), "the database responds with 503 Service Unavailable")
 	y.database.setDown(false)
 	y.settle()
 }

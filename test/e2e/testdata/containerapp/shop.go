@@ -7,6 +7,8 @@ import (
 	"log"
 	"net/http"
 	"os"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -24,12 +26,26 @@ func serveShop(stop <-chan os.Signal) {
 		serve(w, r)
 	})
 
-	server := &http.Server{Addr: ":" + os.Getenv("PORT"), ReadHeaderTimeout: time.Minute}
+	server := &http.Server{Addr: ":" + os.Getenv("PORT"), ReadHeaderTimeout: time.Minute, Handler: checkHost(http.DefaultServeMux)}
 	go func() { log.Print(server.ListenAndServe()) }()
 	<-stop
 	if err := server.Shutdown(context.Background()); err != nil {
 		log.Fatal(err)
 	}
+}
+
+// checkHost rejects the hosts that $ALLOWED_HOSTS does not list, as Django does, even in a health check. Without the variable, all pass.
+func checkHost(next http.Handler) http.Handler {
+	allowed := os.Getenv("ALLOWED_HOSTS")
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		host, _, _ := strings.Cut(r.Host, ":")
+		if allowed != "" && !slices.Contains(strings.Split(allowed, ","), host) {
+			log.Print("error: invalid host ", host)
+			http.Error(w, "invalid host "+host, http.StatusBadRequest)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 // consume runs jobs until it is stopped, and exits if its database fails.
