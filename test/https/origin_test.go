@@ -2,6 +2,7 @@ package https_test
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"net/netip"
 	"strings"
@@ -119,4 +120,35 @@ func TestOriginProblemFailsNoCommandThatFixesIt(t *testing.T) {
 			t.Errorf("got the status\n%s\nwant no %s", got, originProblem)
 		}
 	})
+}
+
+func TestApplyWarnsOfNewHostWithOriginCertificate(t *testing.T) {
+	const (
+		warning = "trusted only through Cloudflare"
+		pool    = "{name: docs, template: {region: nyc3, size: s-1vcpu-1gb, image: debian-13-x64}, backend: {hosts: [%s]}}"
+	)
+	for name, test := range map[string]struct {
+		unit, https, host string
+		want              bool
+	}{
+		"origin certificate": {unit: originRSA, host: "docs.example.com", want: true},
+		"private CA":         {host: "docs.example.com"},
+		"plain HTTP":         {unit: originRSA, https: "plain_http: [docs.example.com]", host: "docs.example.com"},
+		"other domain":       {unit: originRSA, host: "docs.example.org"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runBehindCDN(t, test.unit, test.https, func(c *cluster, _ *zone, _ netip.Addr) {
+				file := c.write(fmt.Sprintf(pool, test.host))
+				for _, flag := range []string{"--dry-run", "--no-wait"} {
+					if out := c.output("apply", "-f", file, flag); strings.Contains(out, warning) != test.want {
+						t.Errorf("%s: got\n%s\nwant %q in it: %t", flag, out, warning, test.want)
+					}
+				}
+
+				if out := c.output("apply", "-f", file, "--no-wait"); strings.Contains(out, warning) {
+					t.Errorf("got\n%s\nwant no warning about a host that is not new", out)
+				}
+			})
+		})
+	}
 }

@@ -37,8 +37,9 @@ func FindConflicts(ctx context.Context, st *inventory.State, settings *pb.Settin
 		isNamed[p.Name] = true
 	}
 	found := &Conflicts{named: map[string][]conflict.Conflict{}}
-	ofHosts, standing := hostCertificates(st, after, time.Now())
-	all := slices.Concat(exposures(st, after), conflict.FindAfter(st, after), ofHosts)
+	now := time.Now()
+	ofHosts, standing := hostCertificates(st, after, now)
+	all := slices.Concat(exposures(st, after), conflict.FindAfter(st, after), ofHosts, newOriginHosts(st, after, now))
 	if len(all) == 0 {
 		return found, nil
 	}
