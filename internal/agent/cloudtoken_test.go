@@ -78,6 +78,39 @@ func TestRotateToken(t *testing.T) {
 	})
 }
 
+func TestRolloutStatusWaitsForRotatedToken(t *testing.T) {
+	o := rotationOptions()
+	o.Nodes, o.ReservedIP = 1, false
+	runDeployTest(t, o, func(d deployTest) {
+		d.Doproxy("apply", "-f", d.file("shop:v1"))
+		d.RevokeToken(agenttest.Token)
+		release := writeFile(t, "name: web\nmin: 2\ntemplate: {container: {image: shop:v2}}\n")
+		d.expect(cli.ExitRefused, "doproxy cluster rotate-token", "apply", "-f", release)
+
+		rotateToken(t, d.Cluster, secondToken, 0, "You can revoke the old one")
+		d.expect(0, "rolled out", "rollout", "status", "web", "--follow")
+	})
+}
+
+func TestRotateTokenEndsBackoffOfRejectedCreates(t *testing.T) {
+	o := rotationOptions()
+	o.Nodes, o.ReservedIP = 1, false
+	o.Configure = func(_ string, f *config.File) { f.Token = "no-droplet-create" }
+	agenttest.Run(t, o, func(c *agenttest.Cluster) {
+		c.Doproxy("scale", "web=1", "--no-wait")
+		c.Skip(10 * time.Minute)
+		if got := c.State().Pools.Get("web").RefusedField; got != inventory.TokenField {
+			t.Fatalf("before the rotation: got the rejected field %q, want %q", got, inventory.TokenField)
+		}
+
+		rotateToken(t, c, secondToken, 0, "You can revoke the old one")
+		if got := c.State().Pools.Get("web").Reason; got != "" {
+			t.Errorf("after the rotation: got the reason %q, want none", got)
+		}
+		c.AwaitServing("web", 1)
+	})
+}
+
 func TestRotateTokenChecks(t *testing.T) {
 	agenttest.Run(t, rotationOptions(), func(c *agenttest.Cluster) {
 		c.Doproxy("scale", "web=1")

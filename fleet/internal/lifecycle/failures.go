@@ -135,6 +135,7 @@ func survivalTime(p *draft.Pool) time.Time {
 func (pr *poolReconciler) updateFailures() {
 	pr.countEarlyDeaths()
 	pr.updateStreak()
+	clearReplacedTokenError(pr.pool)
 	recordTokenError(pr.pool)
 	reportStopped(pr.pool.Pool)
 	pr.recordThrottling()
@@ -238,6 +239,15 @@ func (pr *poolReconciler) lastBootFailure() *inventory.BootFailure {
 		return p.Record().BootFailure
 	}
 	return pr.streak.boot
+}
+
+// clearReplacedTokenError ends a backoff that the previous API token caused, so that the new one is tried before it is blamed.
+func clearReplacedTokenError(p *draft.Proposal) {
+	token := p.View.State.CloudToken
+	predatesRotation := token != nil && p.Stored().Mod < token.Mod
+	if predatesRotation && p.Stored().RefusedField == inventory.TokenField {
+		p.EditPool().ClearFailures()
+	}
 }
 
 // recordTokenError stores a rejection of the API token in the pool while it blocks creates or deletes.

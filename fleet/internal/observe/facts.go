@@ -38,7 +38,8 @@ type Facts struct {
 	index    index
 
 	hasSeenCompleteList bool
-	restoredAt          time.Time // Term, if it is the first after a restore of the store
+	restoredAt          time.Time          // Term, if it is the first after a restore of the store
+	tokenRevision       inventory.Revision // of the last rotation of the token
 	verify              Verification
 	repair              time.Time // of the last `verify --repair`
 }
@@ -92,6 +93,7 @@ func (f *Facts) Observe(s *inventory.State, now time.Time) {
 	f.observeBatches(s, now)
 	f.observeRestoredRequests(s)
 	f.observeVanished(s)
+	f.observeToken(s)
 	for p := range s.Pools.Values() {
 		f.ordinals[p.HostnamePrefix] = max(f.ordinals[p.HostnamePrefix], p.NextOrdinal)
 		if !p.RestoredAt.IsZero() {

@@ -62,6 +62,14 @@ func (f *Facts) StartList(now time.Time) {
 // TokenError returns why the last list rejected the token, or "".
 func (f *Facts) TokenError() string { return f.api.TokenError }
 
+// observeToken forgets the rejection of a token that has been replaced.
+func (f *Facts) observeToken(s *inventory.State) {
+	if t := s.CloudToken; t != nil && t.Mod != f.tokenRevision {
+		f.tokenRevision = t.Mod
+		f.api.TokenError = ""
+	}
+}
+
 // EndList records a list or its error.
 func (f *Facts) EndList(a control.Answer[[]cloud.Droplet]) {
 	f.api.List.InFlight = false
