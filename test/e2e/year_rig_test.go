@@ -175,8 +175,8 @@ func (y *year) followFix(problemType string) string {
 	return out
 }
 
-// failAtEnd reports a failure on which no later step depends, so that those still run.
-func (y *year) failAtEnd(format string, args ...any) {
+// failAtEndf reports a failure on which no later step depends, so that those still run.
+func (y *year) failAtEndf(format string, args ...any) {
 	y.t.Helper()
 	y.t.Logf("FAILED: "+format, args...)
 	y.t.Cleanup(func() { y.t.Errorf(format, args...) })
@@ -191,7 +191,7 @@ func (y *year) checkOutput(out string, texts ...string) {
 			return
 		}
 	}
-	y.failAtEnd("got %s\nwant a line with %q", out, texts)
+	y.failAtEndf("got %s\nwant a line with %q", out, texts)
 }
 
 // checkExit runs a script on a laptop, checks its exit code, and returns its output.
@@ -199,7 +199,7 @@ func (y *year) checkExit(l *laptop, want int, script string) string {
 	y.t.Helper()
 	out, got := l.try(script)
 	if got != want {
-		y.failAtEnd("%s: got the exit code %d, want %d", script, got, want)
+		y.failAtEndf("%s: got the exit code %d, want %d", script, got, want)
 	}
 	return out
 }

@@ -119,10 +119,10 @@ func (y *year) moveDatabase() {
 	y.checkExit(y.pipeline, 8, "doproxy maintenance off web")
 	time.Sleep(2 * time.Second) // the end of maintenance would take up to a second to show
 	if got := y.get(y.address, "https://"+site, "").status; got != http.StatusServiceUnavailable {
-		y.failAtEnd("after the pipeline's commands: got the status %d, want 503", got)
+		y.failAtEndf("after the pipeline's commands: got the status %d, want 503", got)
 	}
 	if got := len(y.database.jobs()); got != jobs {
-		y.failAtEnd("got %d new jobs during maintenance, want none", got-jobs)
+		y.failAtEndf("got %d new jobs during maintenance, want none", got-jobs)
 	}
 
 	y.typed("doproxy maintenance off web")

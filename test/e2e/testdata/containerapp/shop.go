@@ -40,7 +40,6 @@ func checkHost(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		host, _, _ := strings.Cut(r.Host, ":")
 		if allowed != "" && !slices.Contains(strings.Split(allowed, ","), host) {
-			log.Print("error: invalid host ", host)
 			http.Error(w, "invalid host "+host, http.StatusBadRequest)
 			return
 		}
