@@ -186,7 +186,7 @@ func (y *year) rename() {
 	y.typed("doproxy operation follow siteCertificates." + renamedSite)
 	y.awaitRedirect(renamedSite)
 
-	y.checkOutput(y.checkExit(y.laptop, 0, "doproxy rollback web --dry-run"), "may reject", renamedSite)
+	y.checkOutput(y.checkExit(y.laptop, 0, "doproxy rollback web --dry-run"), "rejects the host name "+renamedSite)
 }
 
 // raiseAndLowerMin prepares for a busy day, before the pool autoscales.

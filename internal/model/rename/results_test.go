@@ -35,7 +35,7 @@ func TestRejects(t *testing.T) {
 func TestNoRedirectWaitsBesideAnOlderAgent(t *testing.T) {
 	for features, want := range map[int]bool{inventory.KnownFeatures(): true, 1: false} {
 		pool := inventory.Pool{PoolSpec: inventory.PoolSpec{Name: "web", Backend: inventory.Backend{Hosts: []string{"old.test"}}}}
-		st := inventory.NewState()
+		st := &inventory.State{}
 		st.Pools.Set("web", &pool)
 		st.Droplets.Set("web-0", &inventory.Droplet{Pool: "web", Name: "web-0", Phase: inventory.Serving})
 		st.Nodes.Set("lb-1", &inventory.Node{Name: "lb-1", Features: features})
