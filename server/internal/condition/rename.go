@@ -20,18 +20,19 @@ func OfRename(st *inventory.State, p *inventory.Pool) *inventory.Condition {
 		return new(ofPool(kind, p.Name, time.Time{}, message, fix))
 	}
 	rejection := fmt.Sprintf("the application rejects the host name %s", r.To)
+	outage := fmt.Sprintf("clients of %s get errors. The application rejects that host name", r.To)
 	wait := fmt.Sprintf("%s keeps serving, and is not redirected yet", r.From)
 	fix := fmt.Sprintf("allow %s in the application, as in Django's ALLOWED_HOSTS, or put %s first in backend.hosts again", r.To, r.From)
 
 	switch {
 	case !rename.IsHeld(st.Pools, p):
-		return found(condition.HostRejected, fmt.Sprintf("clients of %s get errors. The application rejects that host name", r.To), fix)
+		return found(condition.HostRejected, outage, fix)
 	case isReplacingRejection(st, p):
 		return found(condition.RedirectPending, fmt.Sprintf("%s: the previous release rejects %s", wait, r.To), "")
 	case r.IsSwap:
 		return found(condition.RedirectBlocked, wait+": "+rejection, fix)
 	}
-	return found(condition.HostRejected, fmt.Sprintf("clients of %s get errors. The application rejects that host name, so %s", r.To, wait), fix)
+	return found(condition.HostRejected, outage+", so "+wait, fix)
 }
 
 // isReplacingRejection reports whether a rollout that has not failed brings a release that may accept a pool's new name.
