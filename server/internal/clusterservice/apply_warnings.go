@@ -11,16 +11,17 @@ import (
 	"github.com/doproxy/doproxy/server/internal/warning"
 )
 
-// warnOfFile adds the warnings and notes that only a whole pool gets, not a deploy: what it undoes, and what has no effect. planned
-// are all pools of the transaction.
+// warnOfFile adds the warnings and notes of a whole pool: what it undoes, and what has no effect. A deploy gets only the latter, and
+// only for what it causes. planned are all pools of the transaction.
 func (s *Service) warnOfFile(ctx context.Context, st *inventory.State, w *edit.PoolRequest, next *inventory.Pool,
 	planned []*inventory.Pool, response *pb.PoolChange,
 ) error {
-	if w.Deploy != nil {
-		return nil
-	}
 	before, caller := st.Pools.Get(next.Name), auth.FromContext(ctx).Name
 	add := func(found []*pb.PoolWarning) { response.Pool.Warnings = append(response.Pool.Warnings, found...) }
+	if w.Deploy != nil {
+		add(warning.ForNewlyOverriddenEnv(before, next))
+		return nil
+	}
 
 	if next.Template.Source() == "" {
 		add(warning.ForAppliedImage(st, caller, w.Spec.Template.Container, before, next))

@@ -2,7 +2,6 @@ package operationservice
 
 import (
 	"cmp"
-	"fmt"
 	"time"
 
 	"github.com/doproxy/doproxy/api"
@@ -22,7 +21,7 @@ func (s *Service) applyStep(step change.Step) operation {
 	case step.IsOutsideTrial:
 		return withoutFailedTrial(step.Pool, wait)
 	case step.WatchesRequests:
-		return s.withRequestWatch(step.Pool, wait)
+		return s.withRequestWatch(step.Pool, backendWords(step.Pool), wait)
 	}
 	return wait
 }
@@ -39,8 +38,19 @@ func withoutFailedTrial(pool string, inner operation) operation {
 	}
 }
 
+// watchWords describe the change after which requests are watched. result is followed by "although" and the failures.
+type watchWords struct{ title, result, fix string }
+
+func backendWords(pool string) watchWords {
+	return watchWords{
+		title:  "Changing the backend of " + pool,
+		result: "the backend of pool " + pool + " stays in effect",
+		fix:    "if you changed the backend, apply the previous one; otherwise see `doproxy logs --pool " + pool + "`",
+	}
+}
+
 // withRequestWatch prolongs an operation by at least view.MinBackendWatch, and fails it if the pool's clients then fare worse than before.
-func (s *Service) withRequestWatch(pool string, inner operation) operation {
+func (s *Service) withRequestWatch(pool string, words watchWords, inner operation) operation {
 	var start time.Time
 	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
 		m, next, err := inner(st, now)
@@ -48,7 +58,7 @@ func (s *Service) withRequestWatch(pool string, inner operation) operation {
 			return m, next, err
 		}
 
-		watching := inProgress(api.PoolName(pool), "Changing the backend of "+pool)
+		watching := inProgress(api.PoolName(pool), words.title)
 		start = cmp.Or(start, now)
 		result := s.Views.JudgeBackend(st, st.Pools.Get(pool), start, now)
 		switch {
@@ -57,9 +67,7 @@ func (s *Service) withRequestWatch(pool string, inner operation) operation {
 			watching.Wait = awaitEvidence(result.Message, result.Until)
 			return watching, timing.Sooner(result.Until, now.Add(view.TrafficPeriod)), nil
 		case result.Verdict == judge.Bad, result.Failing == judge.Down:
-			why := fmt.Sprintf("the backend of pool %s stays in effect, although %s", pool, result.Message)
-			fix := "if you changed the backend, apply the previous one; otherwise see `doproxy logs --pool " + pool + "`"
-			return watching, next, api.OperationStopped(api.PoolName(pool), why, fix)
+			return watching, next, api.OperationStopped(api.PoolName(pool), words.result+", although "+result.Message, words.fix)
 		case now.Sub(start) < view.MaxBackendWatch: // otherwise a doubt remains
 			s.Views.AcceptBackend(pool, start)
 		}

@@ -49,3 +49,16 @@ func (s *Service) maintenanceStep(step change.Step) operation {
 		return m, time.Time{}, nil
 	}
 }
+
+// withReleaseWatch judges the first requests after maintenance, if a release was deployed during it, when nothing could test that.
+func (s *Service) withReleaseWatch(step change.Step, inner operation) operation {
+	if !step.WatchesRequests {
+		return inner
+	}
+	return s.withRequestWatch(step.Pool, watchWords{
+		title:  "Ending the maintenance of " + step.Pool,
+		result: "the maintenance of pool " + step.Pool + " has ended",
+		fix: "its release was deployed during maintenance: see `doproxy logs --pool " + step.Pool + "`, " +
+			"or run `doproxy rollback " + step.Pool + "`",
+	}, inner)
+}

@@ -40,7 +40,7 @@ func (s *Service) stepOperation(step change.Step, begun inventory.Revision) oper
 	case change.Backend, change.Healthy:
 		return s.poolStep(step)
 	case change.MaintenanceOn, change.MaintenanceOff:
-		return withCheckRun(step, s.maintenanceStep(step))
+		return withCheckRun(step, s.withReleaseWatch(step, s.maintenanceStep(step)))
 	case change.Failure:
 		return constant(nil, change.Failed(step.Subject, "see `doproxy status`"))
 	case change.Verdict:

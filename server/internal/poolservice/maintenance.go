@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/change"
@@ -97,6 +98,7 @@ func (s *Service) endMaintenance(st *inventory.State, p *inventory.Pool, caller 
 		next.MaintenanceEnded = timing.Later(timing.StampNow(), timing.Later(manual.Since, p.MaintenanceEnded))
 		next.CheckRun = release.CheckRunAfterMaintenance(st, &next)
 		step.AwaitsChecks = release.IsCheckRunPending(&next) && !next.IsInMaintenance()
+		step.WatchesRequests = isReleasedSince(st, p, manual.Since) && !next.IsInMaintenance()
 		d.Event = &inventory.Event{Type: condition.PoolMaintenanceOff, Pool: p.Name,
 			Message: "the maintenance " + manual.String() + " ended, by request"}
 	} else if err := checkHasPage(p); err != nil {
@@ -106,7 +108,17 @@ func (s *Service) endMaintenance(st *inventory.State, p *inventory.Pool, caller 
 	s.Store.PutPool(&d.Txn, p, &next)
 	d.Operation = txn.Awaiting(step)
 	d.Result = &pb.SetMaintenanceResponse{Pool: view.PoolSummary(st, &next), Changed: d.Event != nil, Notes: noteUnresponsive(st)}
+	if step.WatchesRequests {
+		d.Result.Notes = append(d.Result.Notes, fmt.Sprintf("no probe has tested generation %d, which was deployed during maintenance. "+
+			"If it fails, run `doproxy rollback %s`", release.CurrentRollout(st, p).Generation, p.Name))
+	}
 	return d, nil
+}
+
+// isReleasedSince reports whether a pool's current rollout began after a time.
+func isReleasedSince(st *inventory.State, p *inventory.Pool, since time.Time) bool {
+	r := st.Rollouts.Get(p.Name)
+	return r != nil && r.Generation > 1 && !r.Started.Before(since)
 }
 
 // checkHasPage returns an error for a pool that takes no HTTP requests.

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -31,6 +33,16 @@ func ForOverriddenEnv(p *inventory.Pool) []*pb.PoolWarning {
 	return []*pb.PoolWarning{{Field: "template.container.env", Message: fmt.Sprintf(
 		"a secret overrides %s. For env to take effect, run `doproxy secret delete %s %s`",
 		strings.Join(names, ", "), p.Name, strings.Join(names, " "))}}
+}
+
+// ForNewlyOverriddenEnv is ForOverriddenEnv unless the pool had the same warning before. before may be nil.
+func ForNewlyOverriddenEnv(before, next *inventory.Pool) []*pb.PoolWarning {
+	all := ForOverriddenEnv(next)
+	isSame := func(a, b *pb.PoolWarning) bool { return proto.Equal(a, b) }
+	if before != nil && slices.EqualFunc(ForOverriddenEnv(before), all, isSame) {
+		return nil
+	}
+	return all
 }
 
 // ForLowerMin warns when a lower min leaves a pool without autoscaling at its size. before is nil for a new pool. hourlyCost returns
