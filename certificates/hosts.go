@@ -54,7 +54,7 @@ func (p *planner) reportHosts() {
 	}
 	for host, problem := range lists.ByKey(p.hosts.Problems()) {
 		kind := EventUncovered
-		if problem.Reason == hostcert.Lost {
+		if problem.Reason == hostcert.Lost || problem.Reason == hostcert.RedirectedEarly {
 			kind = EventSelfSigned
 		}
 		isSame := func(c inventory.Condition) bool { return c.Type == kind && c.Parameters[ParameterHost] == host }

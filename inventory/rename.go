@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// Rename is the last change of a pool's main host, which is the first of Backend.Hosts. A server records it together with the hosts.
+// Rename is the last change of a pool's main host, the first of Backend.ClientHosts. A server records it together with the hosts.
 // The leader adds what droplets respond to the new name, and removes it once no release that could still run is in doubt.
 type Rename struct {
 	// From is the old name, and To the new one. Both are canonical.
 	From  string    `json:"from"`
 	To    string    `json:"to"`
 	Since time.Time `json:"since"`
-	// Held are the new Backend.RedirectHosts that the pool still serves, because its droplets may reject To. From is among them, if any is.
+	// Held are the newly redirected names that the pool still serves, because droplets may reject To. From is among them, if any is.
 	Held []string `json:"held,omitempty"`
 	// IsSwap means that To was redirected to From. That continues while any host is held.
 	IsSwap bool `json:"swap,omitempty"`

@@ -174,7 +174,7 @@ func (b *Balancer) apply(state *inventory.State) {
 		b.recheck = time.After(holdInterval)
 	}
 	hasNewHolds := b.reportHolds(holds, scalein.ToReport(state, next, holds, b.health))
-	cfg := b.tracker.Wanted(b.o.Former.withServing(b.staged.of(next, b.o.Node)), want.region)
+	cfg := b.tracker.Wanted(b.o.Former.withServing(want.entrance.served(b.staged.of(next, b.o.Node))), want.region)
 	cfg.Closing, cfg.Nodes, cfg.Canaries = want.closing, want.nodes, want.canaries
 	want.entrance.set(&cfg)
 	cfg.Counted = lists.Set(cfg.Counted, cfg.Canaries, stagedPools(state))

@@ -61,8 +61,9 @@ func (l *Local) TemplateData(context.Context) (haproxy.Config, error) {
 		base.Binds = served.Binds
 	}
 	base.Region = regionOf(base, state, l.Node)
-	cfg := haproxy.NewTracker(base).Wanted(state.With(state.PoolsOf(l.Node), state.Droplets), base.Region)
+	entrance := entranceOf(state)
+	cfg := haproxy.NewTracker(base).Wanted(entrance.served(state.With(state.PoolsOf(l.Node), state.Droplets)), base.Region)
 	cfg.Nodes, cfg.Closing = clusterNodes(state), isDrained(state, l.Node)
-	entranceOf(state).set(&cfg)
+	entrance.set(&cfg)
 	return cfg.WithoutEjected(), nil
 }

@@ -132,21 +132,16 @@ func (e entrance) set(cfg *haproxy.Config) {
 	cfg.TrustedProxies, cfg.ProxyProtocol, cfg.MaxHeader, cfg.HTTPS = e.trustedProxies, e.proxyProtocol, e.maxHeader, e.https
 	cfg.StripProxyHeaders = e.stripProxyHeaders
 	cfg.ModernCiphers, cfg.ExplicitModernCiphers = e.modernCiphers && !e.explicitCiphers, e.modernCiphers && e.explicitCiphers
-	cfg.Backends = withoutRedirects(cfg.Backends, e.heldRedirects)
 }
 
-// withoutRedirects returns backends that serve the given hosts instead of redirecting them.
-func withoutRedirects(backends []haproxy.Backend, hosts []string) []haproxy.Backend {
-	if len(hosts) == 0 {
-		return backends
+// served returns a state whose pools serve the hosts whose redirects wait for a certificate.
+func (e entrance) served(state *inventory.State) *inventory.State {
+	if len(e.heldRedirects) == 0 {
+		return state
 	}
-	backends = slices.Clone(backends)
-	for i := range backends {
-		backends[i].RedirectHosts = slices.DeleteFunc(slices.Clone(backends[i].RedirectHosts), func(host string) bool {
-			return slices.Contains(hosts, inventory.CanonicalHost(host))
-		})
-	}
-	return backends
+	next := *state
+	next.Pools = hostcert.WithoutRedirects(state.Pools, e.heldRedirects)
+	return &next
 }
 
 // canaries returns the pools of which a canary is judged, by name.

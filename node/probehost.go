@@ -25,6 +25,12 @@ func (p Prober) ProbeHost(ctx context.Context, state *inventory.State, d *invent
 	named := &inventory.Pool{PoolSpec: inventory.PoolSpec{Name: pool.Name, Backend: inventory.Backend{
 		Hosts: []string{host}, Paths: own.Paths, HTTPSOnly: own.HTTPSOnly, RequestHeaders: own.RequestHeaders,
 	}}}
+	if len(own.Hosts) == 0 && len(own.Routes) > 0 {
+		route := own.Routes[0]
+		route.Host = host
+		named.Backend.Hosts = nil
+		named.Backend.Routes = []inventory.Route{route}
+	}
 	request, ok := p.findRequest(isolate(state, named))
 	if !ok {
 		return rename.Response{}, errNoProbe

@@ -216,7 +216,7 @@ func (y *year) autoscale() {
 func (y *year) previewLowerMax() {
 	y.typed("doproxy scale web 3 --for 6h")
 	y.write("smaller.yml", strings.Replace(y.read("pools.yml"), "    max: 3\n", "    max: 2\n", 1))
-	y.checkOutput(y.checkExit(y.laptop, 0, "doproxy apply --dry-run -f smaller.yml"), "max 2 cuts the size override of 3 droplets")
+	y.checkOutput(y.checkExit(y.laptop, 0, "doproxy apply --dry-run -f smaller.yml"), "cuts the size override of 3 droplets")
 	y.typed("doproxy autoscale release web")
 }
 

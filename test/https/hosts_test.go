@@ -157,6 +157,31 @@ func TestRedirectWaitsOnlyIfHarmless(t *testing.T) {
 	})
 }
 
+func TestRedirectThatCannotWaitIsAProblem(t *testing.T) {
+	run(t, 1, func(c *cluster) {
+		const backend = renamed + ", rules: [{host: example.org, path: /admin, deny: true}]"
+		const problem = "example.org has no TLS certificate yet, but example.com redirects"
+		c.applySite("", "hosts: [example.com]")
+		c.setFault("locate", errNoRecord)
+		if _, errs, exit := c.TryInTerminal("n\n", "apply", "--no-wait", "-f", c.siteFile("", backend)); exit == 0 {
+			t.Errorf("got exit code 0, want a question that was declined: %s", errs)
+		}
+		c.expectText(problem, c.applySite("", backend)...)
+		c.expectText("critical", c.output("status"))
+		c.expectText(problem, c.output("status"))
+	})
+}
+
+func TestWaitForCertificateKeepsTheRulesOfTheSite(t *testing.T) {
+	run(t, 1, func(c *cluster) {
+		c.applySite("", "hosts: [example.com]")
+		c.setFault("locate", errNoRecord)
+		c.applySite("", renamed+", rules: [{host: example.org, path: /secret, respond: {status: 410}}]")
+		c.expectRedirect("example.com", false)
+		c.expectText("410", c.output("route", "https://example.com/secret"))
+	})
+}
+
 func TestSiteBehindCDNKeepsWorking(t *testing.T) {
 	run(t, 1, func(c *cluster) {
 		const backend = "hosts: [cdn.customer.example], redirect_hosts: [example.com]"

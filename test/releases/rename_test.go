@@ -40,8 +40,10 @@ func runRename(t *testing.T, nodes int, backend string, test func(s site)) {
 }
 
 // statusOfHost returns the status of a request for a host's home page, or 0 if there is no response.
-func (s site) statusOfHost(host string) int {
-	request, err := http.NewRequestWithContext(s.Context(), http.MethodGet, "http://"+host+"/", http.NoBody)
+func (s site) statusOfHost(host string) int { return s.statusOfURL("http://" + host + "/") }
+
+func (s site) statusOfURL(url string) int {
+	request, err := http.NewRequestWithContext(s.Context(), http.MethodGet, url, http.NoBody)
 	if err != nil {
 		return 0
 	}
@@ -181,6 +183,10 @@ func TestRollbackThatRejectsTheNewName(t *testing.T) {
 		s.wantHosts(http.StatusPermanentRedirect, http.StatusOK)
 
 		s.expect(0, "rollback shop --dry-run", "generation 1 rejects the host name new.test")
+		if out, errs, _ := s.TryInTerminal("n", "rollback", "shop"); !strings.Contains(out+errs, "Roll back anyway?") {
+			t.Errorf("got:\n%s%s\nwant a question", out, errs)
+		}
+		s.wantHosts(http.StatusPermanentRedirect, http.StatusOK)
 		s.expect(4, "rollback shop", "clients of new.test get errors")
 		s.wantNone(s.expect(0, "status", "critical", "clients of new.test get errors"), "clients are served")
 
@@ -190,13 +196,24 @@ func TestRollbackThatRejectsTheNewName(t *testing.T) {
 	})
 }
 
+func TestFixNamesTheHostThatARollbackRejects(t *testing.T) {
+	runRename(t, 1, asBefore, func(s site) {
+		s.withVisitors(func() { s.expect(0, "apply -f "+s.namedShop("v2", renamed)) })
+		s.script("shop", "v2", failsAll)
+		clients := s.StartClients("shop")
+		defer clients.Stop()
+		time.Sleep(time.Minute)
+		s.expect(0, "status -o json", "Only if the change is at fault", "restores a release that rejects the host name new.test")
+	})
+}
+
 func TestRollbackToAReleaseThatWasNeverAskedForTheNewName(t *testing.T) {
 	runRename(t, 1, asBefore, func(s site) {
 		s.withVisitors(func() {
 			s.expect(0, "apply -f "+s.namedShop("v2", asBefore))
 			s.expect(0, "apply -f "+s.namedShop("v2", renamed))
 		})
-		s.expect(0, "rollback shop --dry-run", "may reject it", newName)
+		s.expect(0, "rollback shop --dry-run", "may reject the newer host name new.test")
 	})
 }
 
@@ -241,4 +258,51 @@ func TestRedirectNeverWaitsAroundADenial(t *testing.T) {
 			})
 		})
 	}
+}
+
+// withAPI returns a file with shop, and a second pool for a path of its site.
+func (s site) withAPI(backend, apiVersion, apiBackend string) string {
+	api := strings.NewReplacer("name: shop", "name: api", "is-shop", "is-api").Replace(namedPool(apiVersion, apiBackend))
+	return s.file("pools:\n" + namedPool("v2", backend) + api)
+}
+
+func TestRedirectWaitsForEveryPoolOfTheSite(t *testing.T) {
+	for _, form := range []string{"hosts: [%s], paths: [/api]", "routes: [{host: %s, path: /api}]"} {
+		t.Run(form, func(t *testing.T) {
+			runRename(t, 3, asBefore, func(s site) {
+				s.script("api", "v1", dosim.Behaviour{AllowedHosts: oldName})
+				s.expect(0, "apply -f "+s.withAPI(asBefore, "v1", fmt.Sprintf(form, oldName)))
+
+				s.withVisitors(func() {
+					s.expect(4, "apply -f "+s.withAPI(renamed, "v1", fmt.Sprintf(form, newName)), "clients of new.test get errors")
+					time.Sleep(time.Minute)
+					s.wantHosts(http.StatusOK, http.StatusOK)
+					s.wantList("pools of the old name's API", s.Nodes[0].Frontend().Pools(oldName, "/api/users"), "api")
+					s.wantNone(s.expect(0, "status", "critical host.rejected api"), "pool.down")
+
+					s.expect(0, "apply -f "+s.withAPI(renamed, "v2", fmt.Sprintf(form, newName)))
+				})
+				s.wantHosts(http.StatusPermanentRedirect, http.StatusOK)
+			})
+		})
+	}
+}
+
+func TestHeldNameKeepsTheRulesOfTheSite(t *testing.T) {
+	const rules = ", rules: [{host: %s, path: /secret, respond: {status: 410}}]"
+	runRename(t, 1, asBefore+fmt.Sprintf(rules, oldName), func(s site) {
+		s.expect(4, "apply -f "+s.namedShop("v1", renamed+fmt.Sprintf(rules, newName)), "old.test keeps serving")
+		if got := s.statusOfURL("http://old.test/secret"); got != http.StatusGone {
+			t.Errorf("got the status %d, want 410", got)
+		}
+	})
+}
+
+func TestRenameWarnsOnlyOfTrueExposure(t *testing.T) {
+	const guarded = "hosts: [%s], paths: [/admin], access: [{allow: [192.0.2.1]}]"
+	runRename(t, 1, asBefore, func(s site) {
+		s.expect(0, "apply -f "+s.withAPI(asBefore, "v2", fmt.Sprintf(guarded, oldName)))
+		s.wantNone(s.expect(0, "apply --dry-run -f "+s.withAPI(renamed, "v2", fmt.Sprintf(guarded, newName))), "will be public")
+		s.expect(0, "apply --dry-run -f "+s.withAPI(renamed, "v2", fmt.Sprintf(guarded, "other.test")), "will be public")
+	})
 }

@@ -2,6 +2,7 @@ package rolloutcmd
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -189,12 +190,15 @@ func rollbackCommand(c *session.CLI) *cobra.Command {
 to any generation in its history, and wait for the result. The rollback starts immediately,
 without a canary, even if the rollout is paused. Droplets that already match are kept.
 After a complete rollout, it skips releases whose requests failed, if an earlier one worked.
+In a terminal, it asks first if the release may reject the name of a renamed site.
 
 Revert your pool file too, or the next doproxy apply deploys its template again.`,
 		Example: "  doproxy rollback web --dry-run\n  doproxy rollback web --to 2",
 	}
 	cmd.Flags().Int64Var(&req.ToGeneration, "to", 0, "`GENERATION` to roll back to (default: the last fully deployed one)")
 	_ = cmd.RegisterFlagCompletionFunc("to", completeGenerations(c))
+	var yes bool
+	command.YesFlag(cmd, &yes)
 	command.RequestIDFlag(cmd, &req.RequestId)
 	steer := addChangeFlags(cmd, &req.ValidateOnly, command.WaitFlags(cmd))
 	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
@@ -202,12 +206,28 @@ Revert your pool file too, or the next doproxy apply deploys its template again.
 			return err
 		}
 		req.Name = api.RolloutName(output.PoolID(args[0]))
+		if canAsk := s.Format != "json" && s.Options.Interactive(s.In); canAsk && !yes && !req.GetValidateOnly() {
+			if err := confirmRollback(s, req); err != nil {
+				return err
+			}
+		}
 		res, err := s.UndoRollout(s.Ctx, req)
 		return finishChange(s, steer, "undo", rolloutChange{rollout: res.GetRollout(), restored: res.GetRestoredGeneration(),
 			changes: res.GetChanges(), warnings: render.RollbackWarnings(res), forecast: res.GetForecast(), operation: res.GetOperation(),
 			notes: res.GetNotes()}, err)
 	})
 	return cmd
+}
+
+// confirmRollback asks before a rollback that may fail clients. It leaves the errors of its dry run to the request itself, which may be a
+// repeat of one that has succeeded.
+func confirmRollback(s *session.Session, req *doproxyv1.UndoRolloutRequest) error {
+	plan, _ := s.UndoRollout(s.Ctx, &doproxyv1.UndoRolloutRequest{Name: req.GetName(), ToGeneration: req.GetToGeneration(), ValidateOnly: true})
+	if !slices.ContainsFunc(plan.GetWarnings(), (*doproxyv1.PoolWarning).GetDisruptive) {
+		return nil
+	}
+	s.PrintWarnings(render.RollbackWarnings(plan))
+	return s.Confirm("Roll back anyway?", "confirm it with --yes")
 }
 
 func rolloutRestartCommand(c *session.CLI) *cobra.Command {

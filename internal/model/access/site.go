@@ -102,11 +102,15 @@ func (s *site) admitted(req routing.Request) (pool string, all strangers) {
 
 // reach is admitted with the request's path.
 func (s *site) reach(req routing.Request) (poolPath, strangers) {
+	d := s.Router.Resolve(escaped(req))
+	if d.RedirectHost != "" { // another pool may own this path of the target
+		req.Host = d.RedirectHost
+		d = s.Router.Resolve(escaped(req))
+	}
 	if len(req.Header) > 0 || req.Query != "" {
 		return s.findArrival(req)
 	}
 
-	d := s.Router.Resolve(escaped(req))
 	kind := requestKind{pool: d.Pool, method: req.Method, path: req.Path, entry: d.Entry()}
 	if s.hasRulesForHosts(d.Pool) {
 		kind.host = req.Host

@@ -93,7 +93,7 @@ var rejections = map[string]string{
 
 const (
 	fixPath = "set backend.health_path to a path that returns 200"
-	fixHost = "the application probably rejects this host name: set backend.health_host to one that it allows"
+	fixHost = "the application probably rejects this host name: allow it there, or set backend.health_host to one that it allows"
 	// Redirects pass by default, so they fail a check only with backend.health_status.
 	fixScheme    = "the application probably redirects to HTTPS: serve the site over HTTPS, and set backend.health_as_client to true"
 	fixRateLimit = "the health checks have probably used up the application's rate limit: exempt backend.health_path from its rate limiter"

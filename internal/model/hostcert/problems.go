@@ -27,9 +27,10 @@ type Reason int
 
 // The reasons.
 const (
-	Lost         Reason = iota + 1 // it had a valid certificate
-	Losing                         // its certificate is neither renewed nor replaced
-	RedirectedTo                   // it gets none, and a host that has one redirects to it
+	Lost            Reason = iota + 1 // it had a valid certificate
+	Losing                            // its certificate is neither renewed nor replaced
+	RedirectedTo                      // it gets none, and a host that has one redirects to it
+	RedirectedEarly                   // it is being ordered, and a redirect to it cannot wait
 )
 
 // Text describes the problem. It follows the host in a sentence.
@@ -37,6 +38,9 @@ func (p Problem) Text() string {
 	switch p.Reason {
 	case Lost:
 		return "has lost its TLS certificate, so its HTTPS clients get certificate errors"
+	case RedirectedEarly:
+		return "has no TLS certificate yet, but " + p.From + " redirects its clients there, " +
+			"because waiting would bypass an access rule or a denial"
 	case Losing:
 		return "loses its TLS certificate within a week, although a pool still serves it"
 	}
@@ -59,6 +63,11 @@ func (t *Table) Problems() map[string]Problem {
 			all[host] = Problem{Reason: Losing}
 		case sources[host] != "":
 			all[host] = Problem{Reason: RedirectedTo, From: sources[host]}
+		}
+	}
+	for host, target := range lists.ByKey(t.targets) {
+		if _, isKnown := all[target]; !isKnown && t.isUnheld(host) {
+			all[target] = Problem{Reason: RedirectedEarly, From: host}
 		}
 	}
 	return all

@@ -57,6 +57,31 @@ func HeldRedirects(st *inventory.State) (held []string) {
 	})
 }
 
+// WithoutRedirects returns pools that serve some of their redirect_hosts, such as the HeldRedirects, as they serve the targets.
+func WithoutRedirects(pools inventory.Pools, hosts []string) inventory.Pools {
+	if len(hosts) == 0 {
+		return pools
+	}
+	for _, host := range hosts {
+		for p := range pools.Values() { // two pools may redirect different paths of a host
+			if routing.HasHost(p.Backend.RedirectHosts, host) {
+				pools = routing.WithAlias(pools, host, inventory.CanonicalHost(cmp.Or(p.Backend.Hosts...)))
+			}
+		}
+	}
+	return pools
+}
+
+// isUnheld reports whether a host with a certificate is redirected to one whose certificate is still being ordered, because waiting for
+// it would go around an access rule or a denial.
+func (t *Table) isUnheld(host string) bool {
+	target := t.targets[host]
+	if target == "" || !t.isAwaited(target) || t.https.KeepsPlainHTTP(target) {
+		return false
+	}
+	return IsServed(t.st, host) && routing.WouldExpose(t.st.Pools, host, target)
+}
+
 // Target returns the host to which redirect_hosts sends a host's clients, or "".
 func (t *Table) Target(host string) string { return t.targets[host] }
 

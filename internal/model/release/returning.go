@@ -3,7 +3,9 @@ package release
 import (
 	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/doproxy/doproxy/internal/model/rename"
 	"github.com/doproxy/doproxy/internal/model/withdrawn"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -20,17 +22,23 @@ func returnsRemovedAccess(st *inventory.State, p *inventory.Pool, earlier *inven
 	return slices.ContainsFunc(Returning(st, p, earlier), withdrawn.Credential.NeedsAdmin)
 }
 
-// RollbackCaveat says what a rollback to a generation brings back, to follow the command in a fix. It is empty if nothing returns, or if
-// p or target is nil.
+// RollbackCaveat says what a rollback to a generation brings back or breaks, to follow the command in a fix. It is empty if there is
+// nothing, or if p or target is nil.
 func RollbackCaveat(st *inventory.State, p *inventory.Pool, target *inventory.Generation) string {
 	if p == nil || target == nil {
 		return ""
 	}
-	found := Returning(st, p, &target.Template)
-	if len(found) == 0 {
+	var effects []string
+	if found := Returning(st, p, &target.Template); len(found) > 0 {
+		effects = append(effects, fmt.Sprintf("brings back %s", found))
+	}
+	if risk := rename.RollbackRisk(st.Pools, p, target); risk != "" {
+		effects = append(effects, "restores a release that "+risk)
+	}
+	if len(effects) == 0 {
 		return ""
 	}
-	return fmt.Sprintf(" (which brings back %s)", found)
+	return " (which " + strings.Join(effects, ", and ") + ")"
 }
 
 // UndoCaveat is RollbackCaveat for a rollback that names no generation.

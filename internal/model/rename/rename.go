@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/routing"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -23,17 +24,17 @@ func Of(p *inventory.Pool) *inventory.Rename {
 	return p.Rename
 }
 
-// mainHost returns the name to which redirect_hosts sends clients, or "" if it is no exact name.
+// mainHost returns a backend's first name, to which redirect_hosts sends clients. It is "" if that is no exact name.
 func mainHost(b *inventory.Backend) string {
-	host := inventory.CanonicalHost(cmp.Or(b.Hosts...))
+	host := inventory.CanonicalHost(cmp.Or(b.ClientHosts()...))
 	if strings.Contains(host, "*") || b.TCPPort != 0 {
 		return ""
 	}
 	return host
 }
 
-// After returns the Rename of next, which takes the place of the pool of its name. New redirects are held from the start, so that no
-// client is sent to the new name before the droplets were asked.
+// After returns the Rename of next, which takes the place of the pool of its name. The names that it stops serving are held from the
+// start, so that no client is sent to the new one before the droplets were asked. That includes a name that another pool may redirect.
 func After(st *inventory.State, next *inventory.Pool, now time.Time) *inventory.Rename {
 	current := st.Pools.Get(next.Name)
 	to := mainHost(&next.Backend)
@@ -41,25 +42,29 @@ func After(st *inventory.State, next *inventory.Pool, now time.Time) *inventory.
 		return nil
 	}
 
-	before := served(st.Pools, current)
-	redirected := newRedirects(before, &next.Backend)
+	before := &WithHeldRedirects(st.Pools).Get(next.Name).Backend
 	from := mainHost(before)
-	if len(redirected) > 0 && !slices.Contains(redirected, from) {
-		from = redirected[0]
+	if IsHeld(st.Pools, current) {
+		from = current.Rename.From
+	}
+	held := newRedirects(before, &next.Backend)
+	switch {
+	case len(held) > 0 && !slices.Contains(held, from):
+		from = held[0]
+	case len(held) == 0 && !routing.HasHost(next.Backend.ClientHosts(), from):
+		held = []string{from}
 	}
 
-	known := Of(current)
-	isKnown := known != nil && known.To == to && (from == known.From || from == to)
-	if isKnown {
+	if known := Of(current); known != nil && known.To == to && (from == known.From || from == to) {
 		r := *known
-		r.Held = redirected
+		r.Held = held
 		return &r
 	}
 	if from == "" || from == to || len(servingDroplets(st, current)) == 0 {
 		return nil
 	}
 
-	r := &inventory.Rename{From: from, To: to, Since: now, Held: redirected, IsSwap: hasHost(before.RedirectHosts, to)}
+	r := &inventory.Rename{From: from, To: to, Since: now, Held: held, IsSwap: routing.HasHost(before.RedirectHosts, to)}
 	r.Results = map[string]inventory.HostResult{}
 	for _, key := range append(keysOf(servingDroplets(st, current)), templateKeys(current)...) {
 		r.Results[key] = inventory.HostUntested
@@ -72,52 +77,62 @@ func newRedirects(before, next *inventory.Backend) (hosts []string) {
 	for _, host := range next.RedirectHosts {
 		host = inventory.CanonicalHost(host)
 		wasRouted := len(before.Hosts) == 0 || routing.MatchesAny(before.Hosts, host)
-		if wasRouted && !hasHost(before.RedirectHosts, host) && !strings.Contains(host, "*") {
+		if wasRouted && !routing.HasHost(before.RedirectHosts, host) && !strings.Contains(host, "*") {
 			hosts = append(hosts, host)
 		}
 	}
 	return hosts
 }
 
-func hasHost(hosts []string, host string) bool {
-	return slices.ContainsFunc(hosts, func(name string) bool { return inventory.CanonicalHost(name) == host })
+// Group returns the pools that have the same rename as p, including p. They serve different paths of one site, and share its redirect.
+func Group(pools inventory.Pools, p *inventory.Pool) []*inventory.Pool {
+	group := []*inventory.Pool{p}
+	for other := range pools.Values() {
+		if r := Of(other); r != nil && other.Name != p.Name && r.From == p.Rename.From && r.To == p.Rename.To {
+			group = append(group, other)
+		}
+	}
+	slices.SortFunc(group[1:], func(a, b *inventory.Pool) int { return strings.Compare(a.Name, b.Name) })
+	return group
 }
 
-// IsHeld reports whether a pool's new redirects wait. They never do if serving an old name would go around an access rule or a denial.
+// IsHeld reports whether the redirect of a pool's old name waits, whichever pool has it.
 func IsHeld(pools inventory.Pools, p *inventory.Pool) bool {
+	return Of(p).IsHolding() && slices.ContainsFunc(Group(pools, p), func(member *inventory.Pool) bool { return holdsOwn(pools, member) })
+}
+
+// holdsOwn reports whether a pool's own redirects wait. They never do if serving an old name would go around an access rule or a denial.
+func holdsOwn(pools inventory.Pools, p *inventory.Pool) bool {
 	r := Of(p)
-	if !r.IsHolding() {
+	if !r.IsHolding() || !routing.HasHost(p.Backend.RedirectHosts, r.From) {
 		return false
 	}
 	return !slices.ContainsFunc(r.Held, func(host string) bool { return routing.WouldExpose(pools, host, r.To) })
 }
 
-// WithHeldRedirects returns the pools as load balancers serve them.
+// WithHeldRedirects returns the pools as load balancers serve them. While redirects are held, the old name is still the main host.
 func WithHeldRedirects(pools inventory.Pools) inventory.Pools {
-	all := pools
+	var holders []string
 	for name, p := range pools.All() {
-		if IsHeld(pools, p) {
-			held := *p
-			held.Backend = *served(pools, p)
-			all.Set(name, &held)
+		if holdsOwn(pools, p) {
+			holders = append(holders, name)
 		}
 	}
-	return all
-}
 
-// served returns the backend that is in effect. While redirects are held, the old name is still the main host.
-func served(pools inventory.Pools, p *inventory.Pool) *inventory.Backend {
-	if !IsHeld(pools, p) {
-		return &p.Backend
-	}
-	r, b := p.Rename, p.Backend
-	b.RedirectHosts = slices.DeleteFunc(slices.Clone(b.RedirectHosts), func(host string) bool { return hasHost(r.Held, host) })
-	if r.IsSwap {
-		b.RedirectHosts = append(b.RedirectHosts, b.Hosts[0])
-		b.Hosts = b.Hosts[1:]
-	}
+	for _, name := range lists.Set(holders) {
+		r := pools.Get(name).Rename
+		for _, host := range r.Held {
+			pools = routing.WithAlias(pools, host, r.To)
+		}
 
-	others := slices.DeleteFunc(slices.Clone(r.Held), func(host string) bool { return host == r.From })
-	b.Hosts = slices.Concat([]string{r.From}, others, b.Hosts)
-	return &b
+		held := *pools.Get(name)
+		b := &held.Backend
+		b.Hosts = append([]string{r.From}, routing.WithoutHosts(b.Hosts, r.From)...)
+		if r.IsSwap {
+			b.Hosts = routing.WithoutHosts(b.Hosts, r.To)
+			b.RedirectHosts = append(slices.Clip(b.RedirectHosts), r.To)
+		}
+		pools.Set(name, &held)
+	}
+	return pools
 }

@@ -86,8 +86,23 @@ func RejectsIn(r *inventory.Rename, t *inventory.Template) bool {
 	return hasResult(r, t.Hashes(), inventory.HostRejected)
 }
 
-// MayRejectIn reports whether a generation is older than the new name, and was never seen to accept it.
-func MayRejectIn(r *inventory.Rename, g *inventory.Generation) bool {
+// RollbackRisk says how a generation treats the name that its pool has got since, as in "rejects the host name example.org". It is empty
+// if the generation accepts it, or no client is sent there.
+func RollbackRisk(pools inventory.Pools, p *inventory.Pool, target *inventory.Generation) string {
+	r := Of(p)
+	switch {
+	case r == nil, r.IsSwap && IsHeld(pools, p):
+		return ""
+	case RejectsIn(r, &target.Template):
+		return "rejects the host name " + r.To
+	case mayRejectIn(r, target):
+		return "may reject the newer host name " + r.To
+	}
+	return ""
+}
+
+// mayRejectIn reports whether a generation is older than the new name, and was never seen to accept it.
+func mayRejectIn(r *inventory.Rename, g *inventory.Generation) bool {
 	return g.Created.Before(r.Since) && !hasResult(r, g.Template.Hashes(), inventory.HostAccepted)
 }
 
@@ -106,13 +121,15 @@ func Advance(st *inventory.State, p *inventory.Pool, found map[string]inventory.
 	next := *p
 	next.Rename = &r
 
-	mustWait := IsUntested(st, &next) || IsRejected(st, &next)
+	mustWait := slices.ContainsFunc(Group(st.Pools, &next), func(member *inventory.Pool) bool {
+		return IsUntested(st, member) || IsRejected(st, member)
+	})
 	if !mustWait || !IsHeld(st.Pools, p) {
 		r.Held = nil
 	}
 
 	mayReturn := slices.ContainsFunc(st.PoolGenerations(p.Name), func(g *inventory.Generation) bool {
-		return MayRejectIn(&r, g) || RejectsIn(&r, &g.Template)
+		return mayRejectIn(&r, g) || RejectsIn(&r, &g.Template)
 	})
 	if !mustWait && !mayReturn && len(InDoubt(st, &next)) == 0 {
 		return nil

@@ -7,11 +7,15 @@ import (
 )
 
 // WouldExpose reports whether serving a host in place of redirecting it to a target could bypass an access rule or a denial that only the
-// target has.
+// target has, or if WithAlias could not repeat the target's rules.
 func WouldExpose(pools inventory.Pools, host, target string) bool {
 	isOnlyForTarget := func(names ...string) bool { return MatchesAny(names, target) && !MatchesAny(names, host) }
 	for p := range pools.Values() {
 		b := &p.Backend
+		if len(alias{host: host, target: target}.rules(b)) > MaxRules {
+			return true
+		}
+
 		isBypassed := isOnlyForTarget(b.ClientHosts()...)
 		if isBypassed && len(b.Access) > 0 {
 			return true

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/doproxy/doproxy/internal/model/lists"
+	"github.com/doproxy/doproxy/internal/model/routing"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -121,7 +122,7 @@ func WithMovingOptions(pools inventory.Pools) inventory.Pools {
 
 // These are the limits of Backend.Rules and Backend.RequestHeadersFrom, beyond which nodes reject a backend.
 const (
-	maxRules       = 50
+	maxRules       = routing.MaxRules
 	maxHeadersFrom = 20
 )
 

@@ -17,18 +17,15 @@ import (
 type Site struct {
 	Router *routing.Router
 
-	st            *inventory.State
-	ingress       inventory.Ingress
-	heldRedirects []string
+	st      *inventory.State
+	ingress inventory.Ingress
 }
 
 // NewSite reads a state's Pools, Settings, SiteCertificates, ACMEAccount, Nodes and Members.
 func NewSite(st *inventory.State) *Site {
-	held := hostcert.HeldRedirects(st)
-	st = &inventory.State{
-		Pools: Served(st.Pools), Settings: st.Settings, SiteCertificates: st.SiteCertificates, ACMEAccount: st.ACMEAccount,
-	}
-	s := &Site{Router: routing.NewRouter(routing.PoolsOf(st.Pools)), st: st, heldRedirects: held}
+	pools := Served(hostcert.WithoutRedirects(st.Pools, hostcert.HeldRedirects(st)))
+	st = &inventory.State{Pools: pools, Settings: st.Settings, SiteCertificates: st.SiteCertificates, ACMEAccount: st.ACMEAccount}
+	s := &Site{Router: routing.NewRouter(routing.PoolsOf(st.Pools)), st: st}
 	if st.Settings != nil {
 		s.ingress = st.Settings.Ingress
 	}
@@ -72,9 +69,6 @@ func (s *Site) Treat(req Request) Treatment {
 	req.Header = arrival.Apply(req.Header, 0)
 
 	t := Treatment{Route: s.Router.Resolve(req.Request)}
-	if slices.Contains(s.heldRedirects, t.Route.Host) {
-		t.Route.RedirectHost = ""
-	}
 	t.Owner = s.st.Pools.Get(t.Route.Pool)
 	req.Host = cmp.Or(t.Route.RedirectHost, t.Route.Host)
 	req.Path = t.Route.Path

@@ -116,8 +116,8 @@ func adviseOnRelease(st *inventory.State, p *inventory.Pool, c *inventory.Condit
 	}
 }
 
-// adviseRollback returns the fix after a deploy. If a rollback brings back a credential, which may be revoked by now, it comes only after
-// a look at the cause.
+// adviseRollback returns the fix after a deploy. If a rollback brings back a credential, which may be revoked by now, or may reject the
+// site's name, it comes only after a look at the cause.
 func adviseRollback(st *inventory.State, p *inventory.Pool, inspect string) string {
 	rollback := "roll back with " + problem.RollbackCommand(st, p)
 	if release.UndoCaveat(st, release.CurrentRollout(st, p)) == "" {

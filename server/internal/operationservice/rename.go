@@ -30,12 +30,14 @@ func withRename(pool string, inner operation) operation {
 
 		checking := inProgress(api.PoolName(pool), "Checking the name of "+pool)
 		checking.Message = "checking that the application accepts " + p.Rename.To
-		switch c := condition.OfRename(st, p); {
+		switch c := groupCondition(st, p); {
+		case c != nil && c.Type == catalog.RedirectPending && c.Pool != pool: // that pool's step waits for it
+			return m, next, nil
 		case c != nil && c.Type == catalog.RedirectPending: // the call has accepted that the rollout is paused
 			m.Outcome = api.OutcomeDeferred
 			return m, next, nil
 		case c != nil:
-			return checking, next, api.OperationStopped(api.PoolName(pool), c.Message, c.Fix)
+			return checking, next, api.OperationStopped(api.PoolName(c.Pool), inPool(c, pool), c.Fix)
 		case !p.Rename.IsHolding() && !rename.IsUntested(st, p):
 			return m, next, nil
 		}
@@ -47,4 +49,25 @@ func withRename(pool string, inner operation) operation {
 		checking.Wait = awaitEvidence("the droplets' responses to "+p.Rename.To, deadline)
 		return checking, deadline, nil
 	}
+}
+
+// groupCondition returns the condition of a renamed pool, or of another one for which its redirect waits. It is nil if none has one.
+func groupCondition(st *inventory.State, p *inventory.Pool) *inventory.Condition {
+	if !p.Rename.IsHolding() {
+		return condition.OfRename(st, p)
+	}
+	for _, member := range rename.Group(st.Pools, p) {
+		if c := condition.OfRename(st, member); c != nil {
+			return c
+		}
+	}
+	return nil
+}
+
+// inPool returns a condition's message, with its pool if that is not the expected one.
+func inPool(c *inventory.Condition, expected string) string {
+	if c.Pool == expected {
+		return c.Message
+	}
+	return "in pool " + c.Pool + ", " + c.Message
 }

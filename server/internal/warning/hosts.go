@@ -52,6 +52,15 @@ func missingCertificates(st *inventory.State, t *hostcert.Table, known map[strin
 	}
 
 	problems := t.Problems()
+	for host, problem := range lists.ByKey(problems) {
+		if problem.Reason == hostcert.RedirectedEarly {
+			all = append(all, conflict.Conflict{
+				Pool: t.Pool(problem.From), Field: "backend.redirect_hosts", Value: host, IsDisruptive: known[host] != problem,
+				Message: problem.Text() + ": serve both names in backend.hosts until `doproxy https list` shows the certificate",
+			})
+		}
+	}
+
 	skipped := st.SkippedSiteNames() // these have a note of their own
 	others := map[string][]string{}  // by pool
 	for _, host := range t.Uncovered() {

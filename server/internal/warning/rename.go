@@ -22,21 +22,11 @@ func NoteHeldRedirect(st *inventory.State, next *inventory.Pool, planned []*inve
 
 // ForRollbackOfRename warns of a rollback to a release that may not accept the name that a pool has got since.
 func ForRollbackOfRename(st *inventory.State, p *inventory.Pool, target *inventory.Generation) []*pb.PoolWarning {
-	r := rename.Of(p)
-	if r == nil || r.IsSwap && rename.IsHeld(st.Pools, p) { // no client is sent to the new name
-		return nil
-	}
-
-	var risk string
-	switch {
-	case rename.RejectsIn(r, &target.Template):
-		risk = fmt.Sprintf("rejects the host name %s, whose clients will get errors", r.To)
-	case rename.MayRejectIn(r, target):
-		risk = fmt.Sprintf("is older than the host name %s, and may reject it", r.To)
-	default:
+	risk := rename.RollbackRisk(st.Pools, p, target)
+	if risk == "" {
 		return nil
 	}
 	return []*pb.PoolWarning{{Field: "backend.hosts", Disruptive: true, Message: fmt.Sprintf(
-		"the rollback keeps backend.hosts, but generation %d %s; apply a file with the earlier image that allows this name instead",
+		"the rollback keeps backend.hosts, but generation %d %s; to keep that name working, deploy only the earlier image",
 		target.Number, risk)}}
 }
