@@ -222,7 +222,8 @@ Revert your pool file too, or the next doproxy apply deploys its template again.
 // confirmRollback asks before a rollback that may fail clients. It leaves the errors of its dry run to the request itself, which may be a
 // repeat of one that has succeeded.
 func confirmRollback(s *session.Session, req *doproxyv1.UndoRolloutRequest) error {
-	plan, _ := s.UndoRollout(s.Ctx, &doproxyv1.UndoRolloutRequest{Name: req.GetName(), ToGeneration: req.GetToGeneration(), ValidateOnly: true})
+	dryRun := &doproxyv1.UndoRolloutRequest{Name: req.GetName(), ToGeneration: req.GetToGeneration(), ValidateOnly: true}
+	plan, _ := s.UndoRollout(s.Ctx, dryRun)
 	if !slices.ContainsFunc(plan.GetWarnings(), (*doproxyv1.PoolWarning).GetDisruptive) {
 		return nil
 	}
