@@ -254,6 +254,9 @@ func TestRedirectNeverWaitsAroundADenial(t *testing.T) {
 					output = s.expect(4, "apply -f "+s.namedShop("v1", backend), "clients of new.test get errors")
 				}
 				s.wantNone(output, "keeps serving")
+				if want := "the redirect of old.test starts immediately"; !strings.Contains(output, want) {
+					t.Errorf("got:\n%s\nwant %q", output, want)
+				}
 				s.wantHosts(http.StatusPermanentRedirect, http.StatusBadRequest)
 			})
 		})

@@ -55,7 +55,9 @@ func After(st *inventory.State, next *inventory.Pool, now time.Time) *inventory.
 		held = []string{from}
 	}
 
-	if known := Of(current); known != nil && known.To == to && (from == known.From || from == to) {
+	known := Of(current)
+	keepsTarget := known != nil && known.To == to
+	if keepsTarget && (from == known.From || from == to) {
 		r := *known
 		r.Held = held
 		return &r
@@ -101,13 +103,19 @@ func IsHeld(pools inventory.Pools, p *inventory.Pool) bool {
 	return Of(p).IsHolding() && slices.ContainsFunc(Group(pools, p), func(member *inventory.Pool) bool { return holdsOwn(pools, member) })
 }
 
-// holdsOwn reports whether a pool's own redirects wait. They never do if serving an old name would go around an access rule or a denial.
+// holdsOwn reports whether a pool's own redirects wait.
 func holdsOwn(pools inventory.Pools, p *inventory.Pool) bool {
-	r := Of(p)
-	if !r.IsHolding() || !routing.HasHost(p.Backend.RedirectHosts, r.From) {
-		return false
-	}
-	return !slices.ContainsFunc(r.Held, func(host string) bool { return routing.WouldExpose(pools, host, r.To) })
+	return hasNewRedirect(p) && !CannotWait(pools, p)
+}
+
+// CannotWait reports whether a pool has a new redirect, and serving the old name instead would go around an access rule or a denial.
+func CannotWait(pools inventory.Pools, p *inventory.Pool) bool {
+	wouldExpose := func(host string) bool { return routing.WouldExpose(pools, host, p.Rename.To) }
+	return hasNewRedirect(p) && slices.ContainsFunc(p.Rename.Held, wouldExpose)
+}
+
+func hasNewRedirect(p *inventory.Pool) bool {
+	return Of(p).IsHolding() && routing.HasHost(p.Backend.RedirectHosts, p.Rename.From)
 }
 
 // WithHeldRedirects returns the pools as load balancers serve them. While redirects are held, the old name is still the main host.

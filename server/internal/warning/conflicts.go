@@ -39,7 +39,7 @@ func FindConflicts(ctx context.Context, st *inventory.State, settings *pb.Settin
 	found := &Conflicts{named: map[string][]conflict.Conflict{}}
 	now := time.Now()
 	ofHosts, standing := hostCertificates(st, after, now)
-	all := slices.Concat(exposures(st, after), conflict.FindAfter(st, after), ofHosts, newOriginHosts(st, after, now))
+	all := slices.Concat(exposures(st, after), conflict.FindAfter(st, after), earlyRedirects(after), ofHosts, newOriginHosts(st, after, now))
 	if len(all) == 0 {
 		return found, nil
 	}

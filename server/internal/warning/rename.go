@@ -2,7 +2,9 @@ package warning
 
 import (
 	"fmt"
+	"slices"
 
+	"github.com/doproxy/doproxy/internal/model/conflict"
 	"github.com/doproxy/doproxy/internal/model/rename"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -17,7 +19,26 @@ func NoteHeldRedirect(st *inventory.State, next *inventory.Pool, planned []*inve
 	if !rename.IsHeld(pools, next) {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s keeps serving until the application accepts %s, and is then redirected", next.Rename.From, next.Rename.To)}
+	r := next.Rename
+	return []string{fmt.Sprintf("%s keeps serving until the application accepts %s, and is then redirected", r.From, r.To)}
+}
+
+// earlyRedirects names the new redirects that cannot wait for the application. One needs confirmation if its target was rejected.
+func earlyRedirects(st *inventory.State) (all []conflict.Conflict) {
+	for _, p := range st.SortedPools() {
+		if !rename.CannotWait(st.Pools, p) {
+			continue
+		}
+		isRejected := slices.ContainsFunc(rename.Group(st.Pools, p), func(member *inventory.Pool) bool {
+			return rename.RejectsIn(member.Rename, &member.Template)
+		})
+		all = append(all, conflict.Conflict{
+			Pool: p.Name, Field: "backend.redirect_hosts", Value: "the redirect of " + p.Rename.From, IsDisruptive: isRejected,
+			Message: "starts immediately, because waiting would bypass an access rule or a denial: the application must already accept " +
+				p.Rename.To,
+		})
+	}
+	return all
 }
 
 // ForRollbackOfRename warns of a rollback to a release that may not accept the name that a pool has got since.
