@@ -2,188 +2,188 @@ package operationservice
 
 import (
 	"cmp"
-	"slices"
 	"time"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/fleet"
-	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
-	"github.com/doproxy/doproxy/server/internal/condition"
-	"github.com/doproxy/doproxy/server/internal/progress"
 	"github.com/doproxy/doproxy/server/internal/view"
 )
 
 // loadTimeout is how long HAProxy may take to load a change, including queued ones.
 const loadTimeout = 30 * time.Second
 
-// stallReportWait is how long a stalled operation waits for the leader to report the cause.
-const stallReportWait = 10 * time.Second
-
 // poolOperation waits for a pool's desired size, and for whatever else the kind of operation requires.
 func (s *Service) poolOperation(pool, kind string) operation {
-	hadToWait := false
-	var health healthWait
-	var loading time.Time // since when only HAProxy updates are pending
-	op := func(st *inventory.State, now time.Time) (m *pb.Operation, next time.Time, err error) {
-		p, err := s.Store.FindPool(st, pool, "")
-		if err != nil {
-			return nil, next, err
-		}
-		progress := poolProgress(st, p, kind)
-		if hadToWait && progress.Done && kind != api.OperationRebalance {
-			if end := health.slowNodeDeadline(st, p, now); now.Before(end) {
-				progress.Done = false
-				return sizeOperation(progress), end, nil
-			}
-		}
-		if kind == api.OperationRebalance {
-			m = api.RebalanceOperation(progress)
-		} else {
-			m = sizeOperationDuringReload(st, p, progress)
-		}
-		hadToWait = hadToWait || !progress.Done
-		if kind == api.OperationApply {
-			staged := st.StagedBackends.Get(pool)
-			switch {
-			case staged != nil && !staged.Reverted.IsZero():
-				return m, next, api.BackendReverted(api.PoolName(pool), staged.Reason)
-			case staged != nil && progress.Done:
-				m.Title, m.Message = "Changing the backend of "+pool, stagedText(st, staged)
-				m.State, m.Stages = pb.Operation_STATE_RUNNING, nil
-				m.Wait, next = stagedWait(st, staged, now)
-				return m, next, nil
-			}
-			behind := view.LaggingNodes(st, p)
-			if len(behind) == 0 { // the leader may write the pool again, which gets a timeout of its own
-				loading = time.Time{}
-			}
-			if progress.Done && len(behind) > 0 {
-				m.State = pb.Operation_STATE_RUNNING
-				if loading.IsZero() {
-					loading = now
-				}
-				next = loading.Add(loadTimeout)
-			}
-			if err := api.ChangeRefused(api.PoolName(pool), behind, progress, !next.IsZero() && !now.Before(next)); err != nil {
-				return m, next, err
-			}
-		}
-		if !hadToWait {
-			m.Message = ""
-		}
-		if kind == api.OperationRebalance && p.Rebalance != nil {
-			return m, next, replacementsStopped(st, p, now)
-		}
-		if progress.Done {
-			return m, next, nil
-		}
-		if err := s.sizeBlocked(st, p); err != nil {
-			return m, next, err
-		}
-		next, err = health.check(st, p, progress, now)
-		return m, explainDrain(m, st, p, now, next), err
+	size := &sizeWait{service: s}
+	switch kind {
+	case api.OperationApply:
+		apply := withKilledWorkers(s.followPool(pool, &applyWait{size: size}), pool)
+		return withRename(pool, withTrialEvidence(pool, withFirewall(pool, withRouteMove(pool, apply))))
+	case api.OperationRebalance:
+		return withKilledWorkers(s.followPool(pool, rebalanceWait{size: size}), pool)
+	default:
+		return withKilledWorkers(s.followPool(pool, size), pool)
 	}
-	if kind == api.OperationApply {
-		return withRename(pool, withTrialEvidence(pool, withFirewall(pool, withRouteMove(pool, withKilledWorkers(op, pool)))))
-	}
-	return withKilledWorkers(op, pool)
 }
 
-// poolProgress returns a pool's progress toward its desired size, and the droplets that it waits for.
-func poolProgress(st *inventory.State, p *inventory.Pool, kind string) *pb.Progress {
-	reports := api.ReportsOf(st, nil)
-	conditions := slices.Concat(condition.Blockers(st, p), condition.ReportedFor(st, p.Name), condition.RejectingNodes(st, p))
-	conditions = condition.TrialBackoffLast(st, p, append(conditions, condition.CloudBlockers(st)...))
-	if p.Members == nil { // routes wait for the droplets, and not the reverse
-		conditions = slices.DeleteFunc(conditions, condition.IsOfRouteMove)
+func (s *Service) awaitSize(pool string) operation { return s.poolOperation(pool, api.OperationSize) }
+
+// poolWait is an operation on a pool that exists. Its results are those of operation.
+type poolWait interface {
+	evaluate(st *inventory.State, p *inventory.Pool, now time.Time) (m *pb.Operation, next time.Time, err error)
+}
+
+// followPool returns the operation of a wait. It fails if the pool does not exist.
+func (s *Service) followPool(pool string, wait poolWait) operation {
+	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
+		p, err := s.Store.FindPool(st, pool, "")
+		if err != nil {
+			return nil, time.Time{}, err
+		}
+		return wait.evaluate(st, p, now)
 	}
-	m := &pb.Progress{Pool: view.PoolSummary(st, p), Total: int32(progress.AwaitedSize(st, p)), NodesLive: int32(len(reports.Nodes)),
-		Conditions: api.ConditionsToProto(condition.DelayingFirst(conditions, kind))}
-	m.Pool.StartFailure = view.StartFailure(st, p)
-	if p.Members != nil {
-		countMembers(m, st, p, reports)
-		awaitsRoutes := len(p.PendingRoutes) > 0 && kind != api.OperationApply // an apply has withRouteMove
-		m.Done = m.Done && !awaitsRoutes
-		return m
+}
+
+// sizeWait waits until a pool's desired droplets serve.
+type sizeWait struct {
+	service   *Service
+	health    healthWait
+	hadToWait bool
+}
+
+func (w *sizeWait) evaluate(st *inventory.State, p *inventory.Pool, now time.Time) (*pb.Operation, time.Time, error) {
+	progress := w.observe(st, p, api.OperationSize)
+	if end := w.slowNodeDeadline(st, p, progress, now); now.Before(end) {
+		return awaitSlowNode(progress), end, nil
 	}
-	isLeaving := p.Desired == 0 && len(st.PoolKept(p.Name)) > 0
-	for _, d := range st.PoolDroplets(p.Name) {
-		isServing := getsRequests(p, d, reports)
-		if !isServing {
-			m.Droplets = append(m.Droplets, reports.Droplet(d))
-		}
-		if d.Phase.Leaving() {
-			isLeaving = isLeaving || !isReplacedButUndeletable(d, conditions)
-			continue
-		}
-		m.Requested++
-		if d.Phase == inventory.Serving || d.Status == "active" {
-			m.Active++
-		}
-		if d.Phase == inventory.Serving && !failsCheck(p, d, reports) {
-			m.Healthy++
-		}
-		if isServing {
-			m.Serving++
-		}
+
+	m := w.describe(sizeOperationDuringReload(st, p, progress))
+	next, err := w.checkDroplets(m, st, p, progress, now)
+	return m, next, err
+}
+
+// observe returns a pool's progress, and remembers whether it has ever been incomplete.
+func (w *sizeWait) observe(st *inventory.State, p *inventory.Pool, kind string) *pb.Progress {
+	progress := poolProgress(st, p, kind)
+	w.hadToWait = w.hadToWait || !progress.Done
+	return progress
+}
+
+// describe returns an operation, without its message if there was never anything to wait for.
+func (w *sizeWait) describe(m *pb.Operation) *pb.Operation {
+	if !w.hadToWait {
+		m.Message = ""
 	}
-	r := st.Rollouts.Get(p.Name)
-	isRegionOut := slices.ContainsFunc(conditions, func(c inventory.Condition) bool {
-		return c.Type == fleet.EventRegionOutage || c.Type == fleet.EventRegionBack
-	})
-	if release.IsInProgress(r) || p.Rebalance != nil || isRegionOut { // droplets are being replaced
-		m.Done = m.Serving >= m.Total && !isScaleInPaused(st, p, int(m.Requested), conditions)
-	} else {
-		m.Done = !isLeaving && m.Requested == m.Total && m.Serving == m.Total
-	}
-	m.Done = m.Done && (kind != api.OperationRebalance || p.Rebalance == nil)
 	return m
 }
 
-// isScaleInPaused reports whether a pause keeps droplets that a request asked to remove. size is how many the pool has.
-func isScaleInPaused(st *inventory.State, p *inventory.Pool, size int, conditions []inventory.Condition) bool {
-	hasSurplus := p.ScaleInAllowance > 0 && size > max(p.Desired, st.StableDesired(p))
-	return hasSurplus && slices.ContainsFunc(conditions, func(c inventory.Condition) bool {
-		return c.Type == inventory.EventPoolPaused || c.Type == inventory.EventClusterPaused
-	})
+// slowNodeDeadline returns until when a wait that is otherwise over continues for a node that has no healthy droplet yet, or zero.
+func (w *sizeWait) slowNodeDeadline(st *inventory.State, p *inventory.Pool, progress *pb.Progress, now time.Time) time.Time {
+	if !w.hadToWait || !progress.Done {
+		return time.Time{}
+	}
+	return w.health.slowNodeDeadline(st, p, now)
 }
 
-// isReplacedButUndeletable reports whether the cloud rejects the delete of a droplet that no request asked to remove. The pool serves
-// what was requested without it.
-func isReplacedButUndeletable(d *inventory.Droplet, conditions []inventory.Condition) bool {
-	isRejection := func(c inventory.Condition) bool { return c.Type == fleet.EventDropletRefused && c.Droplet == d.Name }
-	return d.ReasonType != inventory.ReasonRemoved && d.ReasonType != inventory.ReasonSurplus && slices.ContainsFunc(conditions, isRejection)
+// awaitSlowNode returns a complete progress as an operation that is still running.
+func awaitSlowNode(progress *pb.Progress) *pb.Operation {
+	progress.Done = false
+	return sizeOperation(progress)
 }
 
-// sizeBlocked returns an error if the pool cannot reach its desired size without an operator.
-func (s *Service) sizeBlocked(st *inventory.State, p *inventory.Pool) error {
-	if c := condition.NoCandidate(st); c != nil {
-		return api.OperationStalled(c.Message, c.Fix)
+// checkDroplets returns an error if a pool's missing droplets will not come, and otherwise when to check again. It adds to m what
+// draining droplets wait for.
+func (w *sizeWait) checkDroplets(m *pb.Operation, st *inventory.State, p *inventory.Pool, progress *pb.Progress, now time.Time) (
+	time.Time, error,
+) {
+	if progress.Done {
+		return time.Time{}, nil
 	}
-	droplets, made, serving := st.PoolDroplets(p.Name), 0, 0
-	isKept := !slices.ContainsFunc(droplets, func(d *inventory.Droplet) bool { return !d.Protected })
-	if len(droplets) > p.Desired && isKept {
-		return api.SurplusProtected(api.PoolName(p.Name), int32(p.Desired), int32(len(droplets)))
+	if err := w.service.sizeBlocked(st, p); err != nil {
+		return time.Time{}, err
 	}
-	for _, d := range droplets {
-		if d.ID != 0 && !d.Phase.Leaving() {
-			made++
-		}
-		if d.Phase == inventory.Serving {
-			serving++
-		}
+
+	next, err := w.health.check(st, p, progress, now)
+	return explainDrain(m, st, p, now, next), err
+}
+
+// rebalanceWait waits until a pool's misplaced droplets are replaced, and then for its size.
+type rebalanceWait struct{ size *sizeWait }
+
+func (w rebalanceWait) evaluate(st *inventory.State, p *inventory.Pool, now time.Time) (*pb.Operation, time.Time, error) {
+	progress := w.size.observe(st, p, api.OperationRebalance)
+	m := w.size.describe(api.RebalanceOperation(progress))
+	if p.Rebalance != nil {
+		return m, time.Time{}, replacementsStopped(st, p, now)
 	}
-	if err := view.StartError(st, p); err != nil && serving < p.Desired {
-		return err
+
+	next, err := w.size.checkDroplets(m, st, p, progress, now)
+	return m, next, err
+}
+
+// applyWait waits for a pool's size, then for the trial of a changed backend, and then until every HAProxy has loaded the pool.
+type applyWait struct {
+	size         *sizeWait
+	loadingSince time.Time // since when only HAProxy updates are pending
+}
+
+func (w *applyWait) evaluate(st *inventory.State, p *inventory.Pool, now time.Time) (*pb.Operation, time.Time, error) {
+	progress := w.size.observe(st, p, api.OperationApply)
+	if end := w.size.slowNodeDeadline(st, p, progress, now); now.Before(end) {
+		return awaitSlowNode(progress), end, nil
 	}
-	if made >= progress.AwaitedSize(st, p) {
-		return nil
+	m := sizeOperationDuringReload(st, p, progress)
+
+	staged := st.StagedBackends.Get(p.Name)
+	if staged != nil && !staged.Reverted.IsZero() {
+		return m, time.Time{}, api.BackendReverted(api.PoolName(p.Name), staged.Reason)
 	}
-	pool := view.PoolSummary(st, p)
-	pool.ActiveRollout = s.Views.ActiveRollout(st, p)
-	return view.WithLog(api.CreatesBlocked(pool), view.StartFailure(st, p).GetLog())
+	if staged != nil && progress.Done {
+		return m, describeTrial(m, st, staged, now), nil
+	}
+
+	lagging := view.LaggingNodes(st, p)
+	deadline := w.trackLoading(len(lagging), progress, now)
+	isLoading := !deadline.IsZero()
+	if isLoading {
+		m.State = pb.Operation_STATE_RUNNING
+	}
+	isOverdue := isLoading && !now.Before(deadline)
+	if err := api.ChangeRefused(api.PoolName(p.Name), lagging, progress, isOverdue); err != nil {
+		return m, deadline, err
+	}
+
+	m = w.size.describe(m)
+	if isLoading {
+		return m, deadline, nil
+	}
+	next, err := w.size.checkDroplets(m, st, p, progress, now)
+	return m, next, err
+}
+
+// trackLoading returns when lagging nodes must have loaded the pool, or zero unless they are all that is left to wait for.
+func (w *applyWait) trackLoading(lagging int, progress *pb.Progress, now time.Time) time.Time {
+	if lagging == 0 { // the leader may write the pool again, which gets a timeout of its own
+		w.loadingSince = time.Time{}
+		return time.Time{}
+	}
+	if !progress.Done {
+		return time.Time{}
+	}
+
+	w.loadingSince = cmp.Or(w.loadingSince, now)
+	return w.loadingSince.Add(loadTimeout)
+}
+
+// describeTrial makes an operation wait for the trial of a changed backend, and returns when to evaluate it again.
+func describeTrial(m *pb.Operation, st *inventory.State, staged *inventory.StagedBackend, now time.Time) (next time.Time) {
+	m.Title = "Changing the backend of " + staged.Pool
+	m.Message = stagedText(st, staged)
+	m.State = pb.Operation_STATE_RUNNING
+	m.Stages = nil
+	m.Wait, next = stagedWait(st, staged, now)
+	return next
 }
 
 // stagedText says what a changed backend waits for.
@@ -195,51 +195,4 @@ func stagedText(st *inventory.State, staged *inventory.StagedBackend) string {
 		return "the backend change is staged on one load balancer first"
 	}
 	return staged.Node + " is testing the backend change; the other load balancers follow if it stays healthy"
-}
-
-func (s *Service) awaitSize(pool string) operation { return s.poolOperation(pool, api.OperationSize) }
-
-// rolloutOperation follows a pool's rollout, and then size until enough droplets serve. A zero generation selects the current one.
-func (s *Service) rolloutOperation(pool string, generation int64, size operation) operation {
-	f := progress.RolloutFollower{Store: s.Store, Views: s.Views, Pool: pool, Generation: generation}
-	wasFollowed := false
-	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
-		m, next, err := f.Progress(st, now)
-		if m == nil {
-			return nil, next, err
-		}
-		if awaitsStallReport(m, now) {
-			next = m.GetRollout().GetStallTime().AsTime().Add(stallReportWait)
-		} else if err == nil {
-			err = view.WithLog(withSplit(api.RolloutStopped(m), st, pool), m.GetRollout().GetStartFailure().GetLog())
-		}
-		op := api.RolloutOperation(m)
-		// Only the details get these, because they delay nothing.
-		p := st.Pools.Get(pool)
-		warnings := append(release.GroupKillWarnings(st, p, now), release.GroupExitWarnings(st, p)...)
-		m.Conditions = append(m.Conditions, api.ConditionsToProto(warnings)...)
-		wasFollowed = wasFollowed || op.State != pb.Operation_STATE_SUCCEEDED
-		err = cmp.Or(err, outageError(st, p, wasFollowed, now))
-		if err != nil || op.State != pb.Operation_STATE_SUCCEEDED {
-			return op, explainDrain(op, st, st.Pools.Get(pool), now, next), err
-		}
-		if g := st.Generation(pool, f.Generation); generation == 0 && g != nil && g.Trigger == inventory.TriggerRevert {
-			return op, next, progress.SupersededBy(pool, g.Number-1, g, st.Generation(pool, g.Number-1)) // the last requested template failed
-		}
-		// A rollout with nothing to replace is complete before any droplet serves.
-		sized, next, err := size(st, now)
-		if p := sized.GetProgress(); p.GetServing() < p.GetTotal() {
-			return sized, next, err
-		}
-		return op, time.Time{}, nil
-	}
-}
-
-// awaitsStallReport reports whether a rollout has just stalled, and the leader has yet to report why.
-func awaitsStallReport(m *pb.WatchRolloutResponse, now time.Time) bool {
-	stall := m.GetRollout().GetStallTime()
-	if stall == nil || len(m.GetConditions()) > 0 {
-		return false
-	}
-	return now.Sub(stall.AsTime()) < stallReportWait
 }
