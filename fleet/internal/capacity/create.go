@@ -74,84 +74,87 @@ func (gr *grower) awaitCreates(pool *inventory.Pool, delay creationDelay) {
 // addMissing fills a shortfall, first by reusing draining droplets and then by reserving new names within the limits.
 func (gr *grower) addMissing() {
 	p := gr.pool
-	want := gr.demand.target.Desired(p.Pool) + countStranded(p.Pool) - p.Count().Staying - countStopping(p.Pool)
-	if !p.Permit().StopsSurge {
-		want += gr.demand.surgeHeadroom(p.Pool)
-	}
-	if gr.demand.target.ResizeFrom > 0 && p.Fallback() == nil { // only the new size applies to the new template
-		want = min(want, p.Record().Desired+countStranded(p.Pool)-p.CountLatest(func(m *draft.Droplet) bool { return !m.IsBeingReplaced() }))
-	}
-	if want > 0 {
-		// A droplet that returned to take a canary's place would be surplus again immediately.
-		want -= reuseDraining(p, min(want, gr.demand.surplusAbove(p.Pool)+countStranded(p.Pool)-p.Count().Staying))
-	}
-	if want <= 0 || len(restorable(p.Pool, gr.demand.target)) > 0 {
+	lack := gr.demand.measureShortfall(p.Pool)
+	missing := lack.missing()
+	if missing == 0 {
 		return
 	}
-	c, pool := p.Count(), p.Record()
+
+	missing -= reuseDraining(p, lack.reusable())
+	if missing == 0 || len(restorable(p.Pool, gr.demand.target)) > 0 {
+		return
+	}
 	if delay := createDelay(p.Pool); delay != createNow {
-		gr.awaitCreates(pool, delay)
+		gr.awaitCreates(p.Record(), delay)
 		return
 	}
-	room := gr.demand.nameHeadroom(p.Pool, gr.usage, c)
+
+	room := gr.demand.nameHeadroom(p.Pool, gr.usage, p.Count())
 	if gr.isRecreating {
 		room.n += gr.demand.vacated(p.Pool)
 	}
-	gr.addBlocked(want-room.n, room)
-	gr.reserveNames(min(want, room.n))
+	gr.addBlocked(missing-room.n, room)
+	gr.reserveNames(min(missing, room.n))
 }
 
 // reserveNames adds up to n Requested records.
 func (gr *grower) reserveNames(n int) {
-	p := gr.pool
-	n = min(n, draft.MaxWrites-p.TransactionSize())
-	if n <= 0 {
-		return
-	}
-	generation, isOpen := gr.nextGeneration()
-	if !isOpen {
-		return
-	}
-	if _, isSet := gr.chooseVariant(&inventory.Droplet{Generation: generation}); !isSet {
-		gr.blocked.forVariant += n
-		return
-	}
-	pool := p.EditPool()
-	for ; n > 0; n-- {
-		if generation, isOpen = gr.nextGeneration(); !isOpen {
+	for n = min(n, draft.MaxWrites-gr.pool.TransactionSize()); n > 0; n-- {
+		generation, isOpen := gr.nextGeneration()
+		if !isOpen {
 			return
 		}
-		name := inventory.DropletName(pool.HostnamePrefix, pool.NextOrdinal)
-		pool.NextOrdinal++
-		if isNameTaken(gr.view, name) {
-			n++
-			continue
-		}
-		d := &inventory.Droplet{
-			Name: name, Pool: pool.Name, Phase: inventory.Requested, Since: gr.view.Now, Generation: generation,
-			Created: gr.view.Now, Cause: pool.Cause,
-		}
+
+		d := &inventory.Droplet{Generation: generation}
 		if _, isSet := gr.chooseVariant(d); !isSet {
-			pool.NextOrdinal--
 			gr.blocked.forVariant += n
 			return
 		}
-		pool.Creates = addCreate(pool.Creates, gr.view.Now, gr.view.Now)
-		gr.usage.addCreates(1, gr.view.Now.Add(observe.CreateWindow))
-		isOfRollout := p.IsCanary(d) || p.BootsEarly(d)
-		if c := gr.nextReplaced(p.Fallback() != nil && generation == p.Fallback().Number); c != nil {
-			linkReplacement(p.Pool, d, c)
-			isOfRollout = isOfRollout || c.Reason == inventory.ReasonOutdated
-		} else if isSubstituting(p.Pool, gr.demand.target) {
-			d.Cause = &inventory.Cause{Identity: inventory.CauseHealing}
+		gr.addRequested(d)
+	}
+}
+
+// addRequested names a new droplet that has its generation and variant, and queues its create.
+func (gr *grower) addRequested(d *inventory.Droplet) {
+	p, now := gr.pool, gr.view.Now
+	pool := p.EditPool()
+	d.Name = takeName(gr.view, pool)
+	d.Pool = pool.Name
+	d.Phase = inventory.Requested
+	d.Since = now
+	d.Created = now
+	d.Cause = pool.Cause
+
+	pool.Creates = addCreate(pool.Creates, now, now)
+	gr.usage.addCreates(1, now.Add(observe.CreateWindow))
+
+	isOfRollout := p.IsCanary(d) || p.BootsEarly(d)
+	isFallback := p.Fallback() != nil && d.Generation == p.Fallback().Number
+	if replaced := gr.nextReplaced(isFallback); replaced != nil {
+		linkReplacement(p.Pool, d, replaced)
+		isOfRollout = isOfRollout || replaced.Reason == inventory.ReasonOutdated
+	} else if isSubstituting(p.Pool, gr.demand.target) {
+		d.Cause = &inventory.Cause{Identity: inventory.CauseHealing}
+	}
+	d.HasRamp = d.Replaces != "" || isOfRollout // other droplets are needed immediately
+
+	message := describePlacement(d)
+	if isOfRollout {
+		cause, text := rollout.Cause(p.Pool)
+		d.Cause = cause
+		message = strings.TrimPrefix(message+", "+text, ", ")
+	}
+	p.SetEvent(p.AddQueued(d), condition.DropletRequested, message)
+}
+
+// takeName returns a pool's next free droplet name, and advances its ordinal past it.
+func takeName(view *observe.View, pool *inventory.Pool) string {
+	for {
+		name := inventory.DropletName(pool.HostnamePrefix, pool.NextOrdinal)
+		pool.NextOrdinal++
+		if !isNameTaken(view, name) {
+			return name
 		}
-		message := describePlacement(d)
-		if isOfRollout {
-			cause, text := rollout.Cause(p.Pool)
-			d.Cause, message = cause, strings.TrimPrefix(message+", "+text, ", ")
-		}
-		d.HasRamp = d.Replaces != "" || isOfRollout // other droplets are needed immediately
-		p.SetEvent(p.AddQueued(d), condition.DropletRequested, message)
 	}
 }
 
@@ -159,49 +162,71 @@ func isNameTaken(view *observe.View, name string) bool {
 	return view.State.Droplets.Get(name) != nil || view.List.FindName(name) != nil
 }
 
-// requestCreates plans the create calls for queued droplets and records their intent. After failures it sends one small call at a time.
+// requestCreates plans the create calls for queued droplets and records their intent.
 func (gr *grower) requestCreates() {
 	p := gr.pool
-	pool := p.Record()
-	var waiting []*draft.Droplet
-	isRetry := pool.Failures > 0 && p.IsBackoffPoolWide()
-	for _, m := range p.Droplets() {
-		if m.State() != observe.Queued || !m.IsStaying() || m.Phase != inventory.Requested {
-			continue
-		}
-		if generation, _ := p.GenerationOf(m.Droplet); !isInBackoff(p.Pool, generation) {
-			waiting = append(waiting, m)
-			isRetry = isRetry || pool.IsFailing(generation)
-		}
-	}
+	waiting := queuedDroplets(p.Pool)
 	if len(waiting) == 0 {
 		return
 	}
 	if delay := createDelay(p.Pool); delay != createNow {
-		gr.awaitCreates(pool, delay)
+		gr.awaitCreates(p.Record(), delay)
 		return
 	}
-	if gr.blocked.byAccount = gr.usage.kept > 0 && slices.ContainsFunc(waiting, isRejectedByAccount); gr.blocked.byAccount {
+	gr.blocked.byAccount = gr.usage.kept > 0 && slices.ContainsFunc(waiting, isRejectedByAccount)
+	if gr.blocked.byAccount {
 		return
 	}
-	slots, size := gr.view.Settings.CreateParallel, cloud.MaxCreate
-	if isRetry { // the account's droplet limit rejects a whole call, even if part of it fits
-		slots, size = 1, max(1, cloud.MaxCreate>>min(pool.Failures, 8))
-	}
-	slots -= gr.view.CreateCalls(pool.Name)
+
+	freeCalls, size := createPace(p.Pool, waiting)
 	waiting = gr.limitRepeatedCreates(waiting)
 	room := gr.demand.dropletHeadroom(p.Pool, gr.usage, p.Count())
 	gr.addBlocked(len(waiting)-room.n, room)
-	defer gr.demand.reserveQueued(p.Pool, gr.usage, waiting)
-	n := min(len(waiting), slots*size, room.n)
-	if n <= 0 {
-		return
+
+	if n := min(len(waiting), freeCalls*size, room.n); n > 0 {
+		budgetedCalls := gr.calls.Reserve(cloud.Create, (n+size-1)/size, "creates")
+		sortWaiting(waiting)
+		gr.addCreateCalls(waiting[:min(n, budgetedCalls*size)], size)
 	}
-	n = min(n, size*gr.calls.Reserve(cloud.Create, (n+size-1)/size, "creates"))
-	sortWaiting(waiting)
-	ready, template := gr.ofOneVariant(waiting[:n])
+	gr.demand.reserveQueued(p.Pool, gr.usage, waiting)
+}
+
+// queuedDroplets returns the droplets that wait for a create call, except those of a generation in backoff.
+func queuedDroplets(p *draft.Pool) (waiting []*draft.Droplet) {
+	for _, m := range p.Droplets() {
+		if m.State() != observe.Queued || !m.IsStaying() || m.Phase != inventory.Requested {
+			continue
+		}
+		if generation, _ := p.GenerationOf(m.Droplet); !isInBackoff(p, generation) {
+			waiting = append(waiting, m)
+		}
+	}
+	return waiting
+}
+
+// createPace returns how many more create calls a pool may send now, and how many droplets each may have. After failures it sends one
+// small call at a time, because the account's droplet limit rejects a whole call even if part of it fits.
+func createPace(p *draft.Pool, waiting []*draft.Droplet) (freeCalls, size int) {
+	pool := p.Record()
+	inFlight := p.View.CreateCalls(pool.Name)
+	hasPoolFailed := pool.Failures > 0 && p.IsBackoffPoolWide()
+	hasGenerationFailed := slices.ContainsFunc(waiting, func(m *draft.Droplet) bool {
+		generation, _ := p.GenerationOf(m.Droplet)
+		return pool.IsFailing(generation)
+	})
+
+	if hasPoolFailed || hasGenerationFailed {
+		return 1 - inFlight, max(1, cloud.MaxCreate>>min(pool.Failures, 8))
+	}
+	return p.View.Settings.CreateParallel - inFlight, cloud.MaxCreate
+}
+
+// addCreateCalls plans calls of up to size droplets, for those waiting ones that share a variant.
+func (gr *grower) addCreateCalls(waiting []*draft.Droplet, size int) {
+	p := gr.pool
+	ready, template := gr.ofOneVariant(waiting)
 	for batch := range slices.Chunk(ready, size) {
-		c := observe.Create{Pool: pool.Name, Asked: gr.view.Now, Template: template}
+		c := observe.Create{Pool: p.Name(), Asked: gr.view.Now, Template: template}
 		for _, m := range batch {
 			countPreviousCreate(p, gr.usage, m)
 			p.MarkCreating(m)
