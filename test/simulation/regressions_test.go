@@ -36,10 +36,10 @@ var regressions = []regression{
 		{"fleet/internal/observe/listtrust.go", "v.ListTrust != ListComplete", "false"},
 	}},
 	{"silent_node_is_not_awaited", 7, "none", []edit{
-		{"fleet/internal/lifecycle/phases.go", "len(unresponsive) > 0", "false"},
+		{"fleet/internal/lifecycle/phases.go", "len(unresponsive) == 0", "true"},
 	}},
 	{"droplet_is_deleted_while_in_haproxy", 24, "none", []edit{
-		{"fleet/internal/lifecycle/phases.go", "pr.view.MayBeRestored(d) || !pr.view.Nodes.IsRemoved(d)", "pr.view.MayBeRestored(d)"},
+		{"fleet/internal/lifecycle/phases.go", "isRemoved && !pr.view.MayBeRestored(d)", "!pr.view.MayBeRestored(d)"},
 	}},
 	{"last_serving_droplet_leaves", 2, "none", []edit{
 		{"fleet/internal/disrupt/evict.go", "keepLastServing(p.Pool, candidates)", "candidates"},

@@ -11,23 +11,29 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// advanceContainer acts on what the release controller recorded about a booting droplet. It returns false if the boot deadline decides.
-func (pr *poolReconciler) advanceContainer(m *draft.Droplet) bool {
-	p := pr.pool
-	switch {
-	case p.Record().RunningRelease().Runner == m.Name:
-	case m.Boot == nil || m.Protected || pr.view.IsPaused(m.Pool) || pr.view.Nodes.IsHeld(m.Droplet):
-		return false
-	case m.Boot.State == inventory.BootHeld:
-	case m.Boot.State == inventory.BootAbandoned:
-		pr.removeBooting(m, inventory.ReasonOutdated, m.Boot.Message)
-	case m.Boot.State == inventory.BootFailed && !m.Adopted:
-		pr.removeBooting(m, inventory.ReasonUnhealthy, describeFailedBoot(m.Boot))
-		pr.addFailure(m.Name+" was "+m.Reason, condition.PoolUnhealthy, m.Droplet)
-	default:
-		return false
+// decideContainer decides by what the release controller recorded about a booting droplet. It returns false if the boot deadline decides.
+func (pr *poolReconciler) decideContainer(d *inventory.Droplet) (_ bootOutcome, isDecided bool) {
+	if pr.pool.Record().RunningRelease().Runner == d.Name {
+		return waitFor("it runs the release command", time.Time{}), true
 	}
-	return true
+	if d.Boot == nil || pr.isRemovalBlocked(d) {
+		return bootOutcome{}, false
+	}
+
+	switch state := d.Boot.State; {
+	case state == inventory.BootHeld:
+		return waitFor("it waits for a release command or for its source", time.Time{}), true
+	case state == inventory.BootAbandoned:
+		return bootOutcome{action: bootRemove, reason: d.Boot.Message, reasonType: inventory.ReasonOutdated}, true
+	case state == inventory.BootFailed && !d.Adopted:
+		return bootOutcome{action: bootRemove, reason: describeFailedBoot(d.Boot), reasonType: inventory.ReasonUnhealthy, isFailure: true}, true
+	}
+	return bootOutcome{}, false
+}
+
+// isRemovalBlocked reports whether protection, a pause or a node's hold keeps a droplet whose container fails.
+func (pr *poolReconciler) isRemovalBlocked(d *inventory.Droplet) bool {
+	return d.Protected || pr.view.IsPaused(d.Pool) || pr.view.Nodes.IsHeld(d)
 }
 
 // describeFailedBoot continues "the droplet was".
@@ -65,13 +71,17 @@ func (pr *poolReconciler) stopContainer(m *draft.Droplet) bool {
 	return false
 }
 
-// awaitRestart gives up on a restored droplet whose container cannot be started, so that a new droplet takes its place.
-func (pr *poolReconciler) awaitRestart(m *draft.Droplet) {
-	if deadline := pr.view.Deadline(m.Since, containerDeadline); pr.view.Now.Before(deadline) {
-		pr.notes.WakeAt(deadline)
-	} else if !m.Protected && !pr.view.IsPaused(m.Pool) && !pr.view.Nodes.IsHeld(m.Droplet) {
-		pr.removeBooting(m, inventory.ReasonUnhealthy, fmt.Sprintf("its container did not start again within %s", containerDeadline))
+// decideRestart gives up on a restored droplet whose container cannot be started, so that a new droplet takes its place.
+func (pr *poolReconciler) decideRestart(d *inventory.Droplet) bootOutcome {
+	if deadline := pr.view.Deadline(d.Since, containerDeadline); pr.view.Now.Before(deadline) {
+		return waitFor("its container is starting again", deadline)
 	}
+	if pr.isRemovalBlocked(d) {
+		return waitFor("it may not be removed", time.Time{})
+	}
+
+	reason := fmt.Sprintf("its container did not start again within %s", containerDeadline)
+	return bootOutcome{action: bootRemove, reason: reason, reasonType: inventory.ReasonUnhealthy}
 }
 
 // bootFailure returns the explanation of a container droplet's failed boot, or nil for any other failure.

@@ -9,7 +9,6 @@ import (
 	"github.com/doproxy/doproxy/fleet/internal/draft"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/internal/model/condition"
-	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -34,95 +33,6 @@ func (pr *poolReconciler) advance(m *draft.Droplet, observed observe.Droplet) {
 	}
 }
 
-// firstCheckTime is how long past its deadline a booting droplet may wait for a first health check, for example after a reload.
-const firstCheckTime = time.Minute
-
-// advanceBooting waits for health on a quorum of nodes, up to the deadline. A droplet of a rollout may also wait for a probe.
-func (pr *poolReconciler) advanceBooting(m *draft.Droplet) {
-	p := pr.pool
-	d := m.Droplet
-	if d.Active.IsZero() || !observe.HasAddress(d) {
-		pr.notes.AwaitDroplet(d.ID, d.Since)
-	}
-	if d.IsRestarting() {
-		pr.awaitRestart(m)
-		return
-	}
-	if observe.HasAddress(d) && pr.view.Nodes.IsHealthyOnQuorum(d) {
-		if pr.watch.Withholds(d) { // it has booted, so its deadline no longer applies
-			return
-		}
-		p.SetPhase(m, inventory.Serving, "", "")
-		if d = p.Edit(m); d.Served.IsZero() {
-			d.Served = pr.view.Now
-		}
-		d.Boot = nil
-		p.SetMessage(m, fmt.Sprintf("healthy on %d of %d nodes",
-			pr.view.Nodes.CountHealth(m.Stored(), inventory.Up), len(pr.view.Nodes.Running)))
-		pr.streak.isHealthy = pr.streak.isHealthy || endsStreak(p.Pool, d)
-		return
-	}
-	if pr.advanceContainer(m) {
-		return
-	}
-	within := time.Duration(p.Policy.BootDeadline)
-	since, wasOut := bootsSince(p.Pool, d)
-	deadline := pr.view.Deadline(since, within)
-	pr.notes.WakeAt(deadline)
-	if pr.view.Now.Before(deadline) || pr.view.IsPaused(d.Pool) || isBootDeadlineSuspended(p.Pool, d) || pr.view.Nodes.IsHeld(d) ||
-		len(pr.view.Nodes.Running) == 0 { // nothing can be healthy
-		return
-	}
-	// Wait for a health check: a restored record may show a serving droplet as booting.
-	if observe.HasAddress(d) {
-		isObserved, isChecked := pr.view.Nodes.IsObserved(d)
-		last := deadline.Add(firstCheckTime)
-		if !isObserved || !isChecked && pr.view.Now.Before(last) {
-			pr.notes.WakeAt(last)
-			return
-		}
-	}
-	reason := fmt.Sprintf("not healthy within %s", within)
-	if d.Status == "active" && !observe.HasAddress(d) {
-		reason += ": DigitalOcean reports no address for it"
-	}
-	if d.Adopted || d.Protected {
-		// It may hold irreplaceable data.
-		kept := "adopted"
-		if d.Protected {
-			kept = "protected"
-		}
-		if d.Reason != reason {
-			d := p.Edit(m)
-			d.ReasonType, d.Reason = inventory.ReasonUnhealthy, reason
-		}
-		pr.notes.AddCondition("unhealthy "+d.Name, condition.DropletUnhealthy, d.Pool, d.Name, fmt.Sprintf(
-			"%s was %s. Because it was %s, it is only deleted on request and still counts toward the pool's size",
-			d.Name, reason+pr.view.Nodes.DescribeCheck(d), kept)).Fix = "repair it, or `doproxy droplet delete " + d.Name + "`"
-		return
-	}
-	reason += pr.view.Nodes.DescribeCheck(d)
-	if d.Boot != nil {
-		reason += "; last state: " + d.Boot.Message
-	}
-	pr.removeBooting(m, inventory.ReasonUnhealthy, reason)
-	if !wasOut {
-		pr.addFailure(d.Name+" was "+reason, condition.PoolUnhealthy, d)
-	}
-}
-
-// removeBooting starts the removal of a droplet that never served.
-func (pr *poolReconciler) removeBooting(m *draft.Droplet, reason inventory.DropletReason, message string) {
-	phase := inventory.Deleting
-	// A worker takes jobs for as long as it waits for its health command.
-	mayHaveJob := observe.HasAddress(m.Droplet) && release.HasHealthCommand(pr.view.State, pr.pool.Stored(), m.Droplet)
-	if mayHaveJob || pr.pool.MayServeUnseen(m) {
-		phase = inventory.Draining
-	}
-	pr.pool.SetPhase(m, phase, reason, message)
-	pr.pool.WriteWithPool(m)
-}
-
 // advanceDraining waits until no session is left, or a worker has stopped, up to the deadline.
 func (pr *poolReconciler) advanceDraining(m *draft.Droplet) {
 	p := pr.pool
@@ -130,38 +40,65 @@ func (pr *poolReconciler) advanceDraining(m *draft.Droplet) {
 		p.Edit(m).Since = pr.view.Now // only reports after this write count
 		return
 	}
+
 	within := time.Duration(p.Policy.DrainDeadline)
 	deadline := pr.view.DrainDeadline(m.Since, within)
-	// Sticky clients return without holding a connection.
-	isAwaited := p.Stored().Backend.StickyCookie != "" && !pr.view.Nodes.HasQuorum(m.Droplet, inventory.Down) &&
-		!pr.view.State.IsFaulty(m.Droplet)
-	// A restored record may lack an address that the nodes have.
-	mayHaveAddress := observe.HasAddress(m.Droplet) || pr.view.State.Restored > 0 && p.MayServeUnseen(m)
-	isDrained := !mayHaveAddress && !pr.view.Nodes.IsHeld(m.Droplet) || !isAwaited && pr.view.Nodes.IsDrained(m.Droplet)
-	isDrained = isDrained && !pr.awaitsAssetRequests(m)
-	if p.Stored().Worker {
-		isDrained = (m.Stopped != "" || !observe.HasAddress(m.Droplet)) && !pr.view.Nodes.IsHeld(m.Droplet)
-	} else if isDrained && (observe.HasAddress(m.Droplet) || p.MayServeUnseen(m)) {
-		if unresponsive := pr.view.UnresponsiveNodes(within); len(unresponsive) > 0 {
-			isDrained = false
-			pr.notes.WakeAt(unresponsive[0].Until)
-			if pr.view.Now.Before(deadline) {
-				pr.addBlockedDrain(m.Name, unresponsive, deadline)
-			}
+	message := cmp.Or(m.Stopped, "all sessions have closed")
+	if !pr.awaitDrain(m, deadline) {
+		if pr.notes.WaitUntil(deadline) {
+			return
 		}
+		message = fmt.Sprintf("drain deadline of %s exceeded", within)
 	}
-	switch {
-	case isDrained:
-		p.SetPhase(m, inventory.Deleting, m.ReasonType, m.Reason)
-		p.SetMessage(m, cmp.Or(m.Stopped, "all sessions have closed"))
-	case !pr.view.Now.Before(deadline):
-		p.SetPhase(m, inventory.Deleting, m.ReasonType, m.Reason)
-		p.SetMessage(m, fmt.Sprintf("drain deadline of %s exceeded", within))
-	default:
-		pr.notes.WakeAt(deadline)
-		return
-	}
+
+	p.SetPhase(m, inventory.Deleting, m.ReasonType, m.Reason)
+	p.SetMessage(m, message)
 	pr.keepForRollback(m)
+}
+
+// awaitDrain reports whether a droplet has drained. If only time or an unresponsive node is in the way, it schedules a plan for then.
+func (pr *poolReconciler) awaitDrain(m *draft.Droplet, deadline time.Time) (isDrained bool) {
+	p := pr.pool
+	hasAddress := observe.HasAddress(m.Droplet)
+	if p.Stored().Worker {
+		isStopped := m.Stopped != "" || !hasAddress
+		return isStopped && !pr.view.Nodes.IsHeld(m.Droplet)
+	}
+	if pr.mayHaveClients(m) || pr.awaitsAssetRequests(m) {
+		return false
+	}
+	if !hasAddress && !p.MayServeUnseen(m) { // not even an unresponsive node can have it
+		return true
+	}
+
+	unresponsive := pr.view.UnresponsiveNodes(time.Duration(p.Policy.DrainDeadline))
+	if len(unresponsive) == 0 {
+		return true
+	}
+	pr.notes.WakeAt(unresponsive[0].Until)
+	if pr.view.Now.Before(deadline) {
+		pr.addBlockedDrain(m.Name, unresponsive, deadline)
+	}
+	return false
+}
+
+// mayHaveClients reports whether a live node may still send requests to a draining droplet.
+func (pr *poolReconciler) mayHaveClients(m *draft.Droplet) bool {
+	d, nodes := m.Droplet, pr.view.Nodes
+
+	// A restored record may lack an address that the nodes have.
+	mayHaveLostAddress := pr.view.State.Restored > 0 && pr.pool.MayServeUnseen(m)
+	mayBeInHAProxy := observe.HasAddress(d) || mayHaveLostAddress || nodes.IsHeld(d)
+	if !mayBeInHAProxy {
+		return false
+	}
+
+	// Sticky clients return without holding a connection.
+	isWorking := !nodes.HasQuorum(d, inventory.Down) && !pr.view.State.IsFaulty(d)
+	if pr.pool.Stored().Backend.StickyCookie != "" && isWorking {
+		return true
+	}
+	return !nodes.IsDrained(d)
 }
 
 // advanceDeleting deletes a droplet once no HAProxy has it, and its record once the cloud confirms that it is gone.
@@ -174,6 +111,7 @@ func (pr *poolReconciler) advanceDeleting(m *draft.Droplet) {
 	case observe.Creating:
 		return // resolveCreate keeps looking for it
 	}
+
 	if d.IsKept() {
 		pr.reviewKept(m)
 	}
@@ -184,28 +122,9 @@ func (pr *poolReconciler) advanceDeleting(m *draft.Droplet) {
 		pr.notes.ReportProtected(d, "it is marked for deletion")
 		return
 	}
-	deletion := pr.view.Deletion(d.ID)
-	if why := cmp.Or(deletion.Rejection, deletion.Failure); why != "" {
-		pr.notes.AddCondition("delete "+d.Name, condition.DropletRefused, d.Pool, d.Name, "deletion rejected: "+why)
-	}
-	switch l := pr.view.List; {
-	case deletion.Accepted.IsZero():
-	case deletion.InBatch:
-		pr.notes.AwaitList(deletion.Accepted)
-	default:
-		pr.notes.AwaitDroplet(d.ID, deletion.Accepted)
-		if l != nil && pr.view.List.Find(d.ID) == nil && l.Sent.After(deletion.Accepted) {
-			pr.calls.Get(d.ID, l.Sent)
-		}
-	}
-	if d.Adopted && pr.view.Nodes.Unmigrated != "" && !pr.view.Nodes.IsRemoved(d) {
-		pr.notes.AddCondition("delete "+d.Name, condition.DropletServed, d.Pool, d.Name, fmt.Sprintf(
-			"%s is not deleted yet: HAProxy on %s still routes to it with its pre-migration configuration", d.Name, pr.view.Nodes.Unmigrated))
-		return // no deadline: that configuration never takes it out
-	}
-	deadline := pr.view.Deadline(d.Since, pr.view.Settings.RemoveDeadline)
-	if (pr.view.MayBeRestored(d) || !pr.view.Nodes.IsRemoved(d)) && pr.view.Now.Before(deadline) {
-		pr.notes.WakeAt(deadline)
+
+	pr.followDeletion(d)
+	if !pr.awaitRemoval(d) {
 		return
 	}
 	if pr.stopContainer(m) && !d.IsRestorable() && d.BusySince.IsZero() {
@@ -213,26 +132,41 @@ func (pr *poolReconciler) advanceDeleting(m *draft.Droplet) {
 	}
 }
 
-// isBootDeadlineSuspended reports whether a booting droplet is in a failed region, probes whether there is an outage, or waits for one
-// to end.
-func isBootDeadlineSuspended(p *draft.Pool, d *inventory.Droplet) bool {
-	if release.AwaitsPeers(p.View.State, d) {
-		return true
+// followDeletion reports a delete call that failed, and looks for the effect of one that was accepted.
+func (pr *poolReconciler) followDeletion(d *inventory.Droplet) {
+	deletion := pr.view.Deletion(d.ID)
+	if why := cmp.Or(deletion.Rejection, deletion.Failure); why != "" {
+		pr.notes.AddCondition("delete "+d.Name, condition.DropletRefused, d.Pool, d.Name, "deletion rejected: "+why)
 	}
-	return p.IsRegionDown(d.Region) || p.Regions.Elsewhere == observe.ElsewhereUnknown || release.IsInOutage(p.Rollout())
+	if deletion.Accepted.IsZero() {
+		return
+	}
+	if deletion.InBatch {
+		pr.notes.AwaitList(deletion.Accepted)
+		return
+	}
+
+	pr.notes.AwaitDroplet(d.ID, deletion.Accepted)
+	list := pr.view.List
+	isListedSince := list != nil && list.Sent.After(deletion.Accepted)
+	if isListedSince && list.Find(d.ID) == nil {
+		pr.calls.Get(d.ID, list.Sent)
+	}
 }
 
-// bootsSince returns when a droplet's boot deadline starts, and whether an outage postponed that.
-func bootsSince(p *draft.Pool, d *inventory.Droplet) (since time.Time, wasOut bool) {
-	since = d.Since
-	for _, o := range p.Record().Outages {
-		// A time from a clock that was ahead would outrank every later droplet's own, and then expire its deadline immediately.
-		if back := p.View.RecordedTime(o.BackSince); back.After(since) {
-			since = back
-			wasOut = true
-		}
+// awaitRemoval reports whether the wait for every HAProxy to remove a droplet is over. Until then it schedules or reports that wait.
+func (pr *poolReconciler) awaitRemoval(d *inventory.Droplet) (isOver bool) {
+	isRemoved := pr.view.Nodes.IsRemoved(d)
+	if node := pr.view.Nodes.Unmigrated; node != "" && d.Adopted && !isRemoved {
+		pr.notes.AddCondition("delete "+d.Name, condition.DropletServed, d.Pool, d.Name, fmt.Sprintf(
+			"%s is not deleted yet: HAProxy on %s still routes to it with its pre-migration configuration", d.Name, node))
+		return false // no deadline: that configuration never takes it out
 	}
-	return since, wasOut
+
+	if isRemoved && !pr.view.MayBeRestored(d) {
+		return true
+	}
+	return !pr.notes.WaitUntil(pr.view.Deadline(d.Since, pr.view.Settings.RemoveDeadline))
 }
 
 // pruneRemovals drops requested removals that have no record.

@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -53,41 +54,75 @@ func (pr *poolReconciler) compareWithList(m *draft.Droplet, c *cloud.Droplet) {
 
 // fillGaps stores values that the record lacks. It avoids needless writes, because each makes every node render the droplet again.
 func fillGaps(p *draft.Proposal, m *draft.Droplet, c *cloud.Droplet) {
-	d := m.Droplet
-	status := c.Status != "" && c.Status != d.Status && (d.Status == "" || d.Status == "new")
-	active := d.Active.IsZero() && c.Status == "active"
-	private := !d.PrivateIPv4.IsValid() && c.PrivateIPv4.IsValid() && (!d.PublicIPv4.IsValid() || d.Phase != inventory.Serving)
-	public := !d.PublicIPv4.IsValid() && c.PublicIPv4.IsValid() && (private || d.PrivateIPv4.IsValid() || isPublicAddressDue(p.View, c))
-	ipv6 := !d.PublicIPv6.IsValid() && c.PublicIPv6.IsValid()
-	price := c.PriceHourly > 0 && c.PriceHourly != d.PriceHourly && (d.PriceHourly == 0 || p.View.IsListPrice(c))
-	if c.PriceHourly > 0 && !p.View.IsListPrice(c) && (c.PriceHourly != d.PriceHourly || c.Created.After(p.View.Sizes().ListedAt)) {
+	if needsPrices(p.View, m.Droplet, c) {
 		p.Notes.RequestPrices()
 	}
-	where := d.Region == "" && c.Region != "" || d.Size == "" && c.Size != "" || d.Image == "" && c.Image != ""
-	if !status && !active && !private && !public && !ipv6 && !price && !where {
+
+	fillStatus(p, m, c)
+	fillAddresses(p, m, c)
+	fillPrice(p, m, c)
+	fillPlacement(p, m, c)
+}
+
+// needsPrices reports whether a droplet's price suggests that the known list prices are outdated.
+func needsPrices(view *observe.View, d *inventory.Droplet, c *cloud.Droplet) bool {
+	if c.PriceHourly <= 0 || view.IsListPrice(c) {
+		return false
+	}
+	return c.PriceHourly != d.PriceHourly || c.Created.After(view.Sizes().ListedAt)
+}
+
+func fillStatus(p *draft.Proposal, m *draft.Droplet, c *cloud.Droplet) {
+	isProvisional := m.Status == "" || m.Status == "new"
+	isChanged := c.Status != "" && c.Status != m.Status
+	if isProvisional && isChanged {
+		p.Edit(m).Status = c.Status
+	}
+	if m.Active.IsZero() && c.Status == "active" {
+		p.Edit(m).Active = p.View.Now
+	}
+}
+
+func fillAddresses(p *draft.Proposal, m *draft.Droplet, c *cloud.Droplet) {
+	// A private address would move the droplet in HAProxy, so it is a change and no gap.
+	servesPublicly := m.Phase == inventory.Serving && m.PublicIPv4.IsValid()
+	if isGap(m.PrivateIPv4, c.PrivateIPv4) && !servesPublicly {
+		p.Edit(m).PrivateIPv4 = c.PrivateIPv4
+	}
+
+	// HAProxy would use a public address that is stored before the private one.
+	mayStorePublic := m.PrivateIPv4.IsValid() || isPublicAddressDue(p.View, c)
+	if isGap(m.PublicIPv4, c.PublicIPv4) && mayStorePublic {
+		p.Edit(m).PublicIPv4 = c.PublicIPv4
+	}
+
+	if isGap(m.PublicIPv6, c.PublicIPv6) {
+		p.Edit(m).PublicIPv6 = c.PublicIPv6
+	}
+}
+
+// isGap reports whether the cloud has an address that the record lacks.
+func isGap(stored, reported netip.Addr) bool { return !stored.IsValid() && reported.IsValid() }
+
+// fillPrice stores a droplet's first price, or a later one that the list of sizes confirms.
+func fillPrice(p *draft.Proposal, m *draft.Droplet, c *cloud.Droplet) {
+	if c.PriceHourly <= 0 || c.PriceHourly == m.PriceHourly {
 		return
 	}
-	d = p.Edit(m)
-	if status {
-		d.Status = c.Status
+	if m.PriceHourly == 0 || p.View.IsListPrice(c) {
+		p.Edit(m).PriceHourly = c.PriceHourly
 	}
-	if active {
-		d.Active = p.View.Now
+}
+
+func fillPlacement(p *draft.Proposal, m *draft.Droplet, c *cloud.Droplet) {
+	if m.Region == "" && c.Region != "" {
+		p.Edit(m).Region = c.Region
 	}
-	if private {
-		d.PrivateIPv4 = c.PrivateIPv4
+	if m.Size == "" && c.Size != "" {
+		p.Edit(m).Size = c.Size
 	}
-	if public {
-		d.PublicIPv4 = c.PublicIPv4
-	}
-	if ipv6 {
-		d.PublicIPv6 = c.PublicIPv6
-	}
-	if price {
-		d.PriceHourly = c.PriceHourly
-	}
-	if where {
-		d.Region, d.Size, d.Image = cmp.Or(d.Region, c.Region), cmp.Or(d.Size, c.Size), cmp.Or(d.Image, c.Image)
+	if m.Image == "" && c.Image != "" {
+		p.Edit(m).Image = c.Image
 	}
 }
 
