@@ -11,6 +11,7 @@ import (
 	"github.com/doproxy/doproxy/fleet/internal/lifecycle"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/fleet/internal/rollout"
+	"github.com/doproxy/doproxy/inventory"
 )
 
 // Plan decides the next actions for all droplets. It is pure: equal inputs give equal decisions, and the input is not modified.
@@ -26,7 +27,7 @@ func Plan(in Input) Decision {
 	}
 	queue := calls.NewQueue(view, notes, in.Budget, in.shares)
 
-	observed := observe.Survey(view, in.inspectAll)
+	observed := observe.Survey(view, in.needsAllDroplets)
 	members := health.UpdateMembers(view, notes)
 	reconciled := lifecycle.Reconcile(view, observed, notes, queue, in.evidence.Watches())
 	pools := reconciled.Pools
@@ -62,6 +63,15 @@ func Plan(in Input) Decision {
 		Next: notes.Next, Conditions: notes.SortedConditions(), Verified: verified, Differences: differences,
 		Usage: usage.Report(pools), counted: true, listTrust: view.ListTrust, unrecorded: observed.Unrecorded, waits: notes.Waits,
 	}
+}
+
+// needsAllDroplets reports whether a stage has work in a pool that involves its steady droplets too.
+func (in *Input) needsAllDroplets(pool *inventory.Pool) bool {
+	return in.inspectAll ||
+		lifecycle.NeedsAllDroplets(pool) ||
+		health.NeedsAllDroplets(pool) ||
+		rollout.NeedsAllDroplets(in.State.Rollouts.Get(pool.Name)) ||
+		capacity.NeedsAllDroplets(pool)
 }
 
 // poolPlan carries the results of a pool's stages until it is the pool's turn to grow.

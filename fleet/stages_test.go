@@ -53,7 +53,7 @@ func TestStraysAreCounted(t *testing.T) {
 			lookedUp(s.Facts, c.ID, observe.Lookup{SentAt: noon, Result: test.lookup, Droplet: c})
 		}
 		view := s.view()
-		observed := observe.Survey(view, false)
+		observed := observe.Survey(view, s.needsAllDroplets)
 		strays := slices.Concat(observed.Strays, observed.Pools[0].Strays)
 		count := draft.NewPool(view, draft.NewNotes(noon), observed.Pools[0]).Count()
 		got := counts{count.Staying, count.Existing, Plan(s.Input).Usage.Droplets}

@@ -47,7 +47,7 @@ func TestSteady(t *testing.T) {
 			test.change(in, &d)
 			in.Facts.UpdateIndex(in.State, in.Now)
 			view := in.view()
-			pool := draft.NewPool(view, draft.NewNotes(in.Now), observe.Survey(view, false).Pools[0])
+			pool := draft.NewPool(view, draft.NewNotes(in.Now), observe.Survey(view, in.needsAllDroplets).Pools[0])
 			if got := len(pool.Expand().Droplets()); got != test.want {
 				t.Errorf("%d droplets are looked at, want %d", got, test.want)
 			}
@@ -80,12 +80,12 @@ func TestSteadyFollowsChanges(t *testing.T) {
 	next.Droplets.Set(d.Name, &d)
 	in.Facts.UpdateIndex(&next, in.Now.Add(time.Second))
 	in.State = &next
-	pool := observe.Survey(in.view(), false).Pools[0]
+	pool := observe.Survey(in.view(), in.needsAllDroplets).Pools[0]
 	if s := pool.Steady; s.Len() != 9 || !s.Has("web-4") || s.HasServerID(4) || len(pool.Strays) != 1 || pool.Strays[0].Droplet.ID != 1003 {
 		t.Errorf("steady: %+v, strays: %+v", s, pool.Strays)
 	}
 	next.Nodes.Get("lb-1").Applied = 14
-	if observe.Survey(in.view(), false).Pools[0].Steady != nil {
+	if observe.Survey(in.view(), in.needsAllDroplets).Pools[0].Steady != nil {
 		t.Error("web-4 is steady although a node lacks its change")
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/doproxy/doproxy/fleet/internal/health"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/fleet/internal/rollout"
+	"github.com/doproxy/doproxy/inventory"
 )
 
 // Demand is what a pool needs beyond its desired size: a rollout's trial, and the surge for replacements.
@@ -20,6 +21,13 @@ type Demand struct {
 
 // NewDemand returns the demand of a pool that replaces nothing.
 func NewDemand(target rollout.Target) Demand { return Demand{target: target} }
+
+// NeedsAllDroplets reports whether a pool's variants, the ages of its droplets or a restore must be judged on all of its droplets.
+func NeedsAllDroplets(pool *inventory.Pool) bool {
+	isPlaced := len(pool.Template.Variants) > 0 || pool.Rebalance != nil
+	isRestored := !pool.RestoredAt.IsZero() || !pool.AcceptedRestore.IsZero()
+	return isPlaced || isRestored || pool.Policy.MaxAge != 0
+}
 
 // CanReplace reports whether a pool is running and its droplets are known well enough to replace any.
 func CanReplace(p *draft.Pool) bool {

@@ -100,7 +100,7 @@ func (p *Pool) IsNamedForRemoval(name string) bool {
 }
 
 // Expand returns the pool with its steady droplets in Droplets, if any decision could depend on them. A new rule that compares droplets
-// must be covered here or by observe's canBeSteady. The property tests check that by also planning without steady droplets.
+// must be covered here or by its stage's NeedsAllDroplets. The property tests check that by also planning without steady droplets.
 func (p *Pool) Expand() *Pool {
 	if p.steady == nil ||
 		p.Count().Stored <= p.record.Desired && p.record.RestoredAt.IsZero() && !slices.ContainsFunc(p.droplets, p.affectsOthers) {

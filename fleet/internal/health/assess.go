@@ -13,6 +13,11 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
+// NeedsAllDroplets reports whether a pool has a regional outage or is failing as a whole, which any of its droplets may end.
+func NeedsAllDroplets(pool *inventory.Pool) bool {
+	return len(pool.Outages) > 0 || !pool.FailingSince.IsZero()
+}
+
 // Assess returns a pool's health, and proposes updates to its downtimes and outages.
 func Assess(pool *draft.Pool) (Status, *draft.Proposal) {
 	p := pool.Propose()

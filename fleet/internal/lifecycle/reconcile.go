@@ -6,6 +6,7 @@ import (
 	"github.com/doproxy/doproxy/fleet/internal/draft"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/inventory"
 )
 
 // Result is the outcome of Reconcile.
@@ -49,6 +50,11 @@ func Reconcile(view *observe.View, fleet *observe.Fleet, notes *draft.Notes, que
 		result.DrainBlockers[pr.pool.Name()] = pr.drains.nodes
 	}
 	return result
+}
+
+// NeedsAllDroplets reports whether a pool's records are being restored, or its failure streak waits for any droplet to survive.
+func NeedsAllDroplets(pool *inventory.Pool) bool {
+	return !pool.RestoredAt.IsZero() || pool.EarlyDeath != ""
 }
 
 // reconciler handles what concerns all pools together.

@@ -5,13 +5,13 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud"
-	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
 
 // Most droplets are steady: they serve, are healthy and match the list. A plan only counts them, so its cost depends on what changes
-// rather than on the size of the fleet. This never alters a decision: draft.Pool.Expand adds them back wherever they could matter.
+// rather than on the size of the fleet. This never alters a decision: each stage's NeedsAllDroplets names the pools in which they
+// matter, and draft.Pool.Expand adds them back where another droplet's fate depends on them.
 
 // index tracks the steady droplets. It is updated incrementally before each plan.
 type index struct {
@@ -36,60 +36,99 @@ type Steady struct {
 
 // UpdateIndex brings the index of steady droplets up to date. Without it, a plan inspects every droplet.
 func (f *Facts) UpdateIndex(s *inventory.State, now time.Time) {
-	r, before := &f.index, f.index.state
-	if before == nil || r.list != f.List || f.List == nil {
-		*r = index{list: f.List, pools: map[string]*Steady{}, names: map[int64]string{}, unmatched: map[int64]*cloud.Droplet{}}
-		before = new(inventory.State)
-		if f.List != nil {
-			for i := range f.List.All {
-				r.match(s, f.List.All[i].ID)
-			}
+	r := &f.index
+	if r.state == nil || r.list != f.List || f.List == nil {
+		r.reset(s, f.List)
+	}
+	r.applyChanges(s)
+
+	v := NewView(Input{Now: now, State: s}, f)
+	r.excludeExceptions(v)
+	for name, steady := range r.pools {
+		if pool := s.Pools.Get(name); pool != nil {
+			r.excludeRemovals(pool)
+			steady.admit(v, pool)
 		}
 	}
+}
+
+// reset empties the index, and matches the entries of a list, which may be nil, with the records.
+func (r *index) reset(s *inventory.State, list *List) {
+	*r = index{
+		state: new(inventory.State), list: list,
+		pools: map[string]*Steady{}, names: map[int64]string{}, unmatched: map[int64]*cloud.Droplet{},
+	}
+	if list == nil {
+		return
+	}
+	for i := range list.All {
+		r.match(s, list.All[i].ID)
+	}
+}
+
+// applyChanges indexes the records that differ from those of the indexed state. None of them is steady until it is admitted again.
+func (r *index) applyChanges(s *inventory.State) {
+	before := r.state
 	r.state = s
 	for name := range s.Droplets.Changed(before.Droplets) {
-		old, d := before.Droplets.Get(name), s.Droplets.Get(name)
-		if old != nil {
-			r.exclude(old)
-			delete(r.of(old.Pool).others, name)
-			if r.names[old.ID] == name {
-				delete(r.names, old.ID)
-			}
-			r.match(s, old.ID)
+		if old := before.Droplets.Get(name); old != nil {
+			r.removeRecord(old)
 		}
-		if d != nil {
-			r.exclude(d)
-			r.match(s, d.ID)
-			if d.ID != 0 {
-				r.names[d.ID] = name
-			}
-		}
-	}
-	v := NewView(Input{Now: now, State: s}, f)
-	for name := range v.Nodes.exceptions {
 		if d := s.Droplets.Get(name); d != nil {
+			r.addRecord(d)
+		}
+	}
+}
+
+func (r *index) removeRecord(d *inventory.Droplet) {
+	r.exclude(d)
+	delete(r.of(d.Pool).others, d.Name)
+	if r.names[d.ID] == d.Name {
+		delete(r.names, d.ID)
+	}
+	r.match(r.state, d.ID)
+}
+
+func (r *index) addRecord(d *inventory.Droplet) {
+	r.exclude(d)
+	r.match(r.state, d.ID)
+	if d.ID != 0 {
+		r.names[d.ID] = d.Name
+	}
+}
+
+// excludeExceptions excludes the droplets about which a node or a recent GET has something to say.
+func (r *index) excludeExceptions(v *View) {
+	for name := range v.Nodes.exceptions {
+		if d := r.state.Droplets.Get(name); d != nil {
 			r.exclude(d)
 		}
 	}
-	for id, c := range f.droplets {
+	for id, c := range v.facts.droplets {
 		if d := r.recorded(id); d != nil && !v.isSuperseded(&c.lookup) {
 			r.exclude(d)
 		}
 	}
-	for name, st := range r.pools {
-		pool := s.Pools.Get(name)
-		if pool == nil || !canBeSteady(pool, s.Rollouts.Get(name)) {
+}
+
+// excludeRemovals excludes a pool's droplets whose deletion was requested.
+func (r *index) excludeRemovals(pool *inventory.Pool) {
+	for _, name := range pool.Remove {
+		if d := r.state.Droplets.Get(name); d != nil && d.Pool == pool.Name {
+			r.exclude(d)
+		}
+	}
+}
+
+// admit adds those of a pool's other droplets that have become steady.
+func (st *Steady) admit(v *View, pool *inventory.Pool) {
+	for name := range st.others {
+		d := v.State.Droplets.Get(name)
+		if !v.isSteady(d) || slices.Contains(pool.Remove, name) {
 			continue
 		}
-		for _, removed := range pool.Remove {
-			if d := s.Droplets.Get(removed); d != nil && d.Pool == name {
-				r.exclude(d)
-			}
-		}
-		for other := range st.others {
-			if d := s.Droplets.Get(other); v.isSteady(d) && !slices.Contains(pool.Remove, other) && st.ids.add(d.ServerID) {
-				st.add(d, v.Now)
-			}
+		if isUnique := st.ids.add(d.ServerID); isUnique {
+			st.add(d, v.Now)
 		}
 	}
 }
@@ -152,18 +191,25 @@ func (st *Steady) count(d *inventory.Droplet, n int) {
 	}
 }
 
-// canBeSteady reports whether a pool has nothing in progress that involves all its droplets.
-func canBeSteady(pool *inventory.Pool, rollout *inventory.Rollout) bool {
-	return release.IsRolledOut(rollout) && len(pool.Template.Variants) == 0 && len(pool.Outages) == 0 &&
-		pool.Rebalance == nil && pool.RestoredAt.IsZero() && pool.AcceptedRestore.IsZero() && pool.FailingSince.IsZero() &&
-		pool.EarlyDeath == "" && pool.Policy.MaxAge == 0
-}
-
 // isSteady reports whether a droplet serves, is healthy and needs no action.
 func (v *View) isSteady(d *inventory.Droplet) bool {
-	return d.Phase == inventory.Serving && d.UnhealthySince.IsZero() && d.Ejection == nil && v.PriorDowntime(d) == 0 && !d.IsOnTrial &&
-		d.ServerID > 0 && d.ServerID <= inventory.MaxServerID && d.Variant == "" && d.Capacity == 0 && d.Weight == 0 &&
-		!v.IsLateCreate(d) && len(v.Nodes.Running) > 0 && d.Mod <= v.Nodes.runningApplied && !v.Nodes.isException(d.Name) && v.matchesList(d)
+	isServing := d.Phase == inventory.Serving && !d.IsOnTrial
+	isHealthy := d.UnhealthySince.IsZero() && d.Ejection == nil
+	if !isServing || !isHealthy {
+		return false
+	}
+
+	hasServerID := d.ServerID > 0 && d.ServerID <= inventory.MaxServerID
+	isWeighted := d.Variant != "" || d.Capacity != 0 || d.Weight != 0
+	if !hasServerID || isWeighted {
+		return false
+	}
+
+	isOnEveryNode := len(v.Nodes.Running) > 0 && d.Mod <= v.Nodes.runningApplied
+	if !isOnEveryNode || v.Nodes.isException(d.Name) {
+		return false
+	}
+	return v.PriorDowntime(d) == 0 && !v.IsLateCreate(d) && v.matchesList(d)
 }
 
 // isValid reports whether the summary is still sufficient for a plan.

@@ -42,14 +42,15 @@ type surveyor struct {
 	quarantinedPools, quarantinedDroplets map[string]bool
 }
 
-// Survey rates the view's list and determines the state of every droplet. With inspectAll, it treats no droplet as steady.
-func Survey(view *View, inspectAll bool) *Fleet {
+// Survey rates the view's list and determines the state of every droplet. It treats no droplet as steady in the pools for which
+// needsAll returns true.
+func Survey(view *View, needsAll func(*inventory.Pool) bool) *Fleet {
 	v, fleet := newSurveyor(view), new(Fleet)
 	for _, record := range v.State.SortedPools() {
 		pool := &Pool{Record: record, IsQuarantined: v.quarantinedPools[record.Name]}
 		fleet.Pools, v.pools[record.Name] = append(fleet.Pools, pool), pool
 	}
-	records := v.selectRecords(inspectAll)
+	records := v.selectRecords(needsAll)
 	v.ListTrust = v.rateList(records)
 	for _, d := range records {
 		switch pool, isBilled := v.pools[d.Pool], RecordedState(d).IsBilled(); {
@@ -90,14 +91,15 @@ func newSurveyor(view *View) surveyor {
 }
 
 // selectRecords returns the records to inspect, and summarizes the others in their pool's Steady.
-func (v surveyor) selectRecords(inspectAll bool) (records []*inventory.Droplet) {
+func (v surveyor) selectRecords(needsAll func(*inventory.Pool) bool) (records []*inventory.Droplet) {
 	index := &v.facts.index
 	if index.state != v.State {
 		return slices.Collect(v.State.Droplets.Values())
 	}
 	for name, steady := range lists.ByKey(index.pools) {
 		pool := v.pools[name]
-		if inspectAll || pool == nil || pool.IsQuarantined || !steady.isValid(v.View) || !canBeSteady(pool.Record, v.State.Rollouts.Get(name)) {
+		isReadable := pool != nil && !pool.IsQuarantined
+		if !isReadable || !steady.isValid(v.View) || needsAll(pool.Record) {
 			records = append(records, v.State.PoolDroplets(name)...)
 			continue
 		}

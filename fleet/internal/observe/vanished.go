@@ -49,28 +49,60 @@ func (v surveyor) unrecorded() (sorted []inventory.UnrecordedDroplet) {
 	return sorted
 }
 
-// observeVanished tracks records that disappeared since the last state.
+// observeVanished tracks records that disappeared since the last state, until it is known what became of their droplets.
 func (f *Facts) observeVanished(s *inventory.State) {
 	for name := range s.Droplets.Changed(f.recorded) {
-		if d := f.recorded.Get(name); d != nil && (d.ID != 0 || !d.Asked.IsZero()) && s.Droplets.Get(name) == nil {
+		if d := f.recorded.Get(name); s.Droplets.Get(name) == nil && mayExist(d) {
 			f.vanished[name] = d
 		}
 	}
 	f.recorded = s.Droplets
+
 	for name, d := range f.vanished {
-		o := f.creates[name].result
-		lookup := f.calls(d.ID).lookup
-		isDenied := lookup.Result == NotFound || lookup.Result == Untagged || lookup.Result == Found && lookup.Droplet.Pool != d.Pool
-		record := s.Droplets.Get(name)
-		switch { // a record without an ID does not replace a sighting with one
-		case record != nil && (record.ID != 0 || d.ID == 0), d.ID != 0 && isDenied, d.ID == 0 && o != nil && o.Created == nil:
+		if isRecordedAgain(s, d) || f.isConfirmedGone(d) || f.wasNeverCreated(d) {
 			delete(f.vanished, name)
-		case d.ID == 0 && o != nil:
-			made := *d
-			made.ID = o.Created.ID
-			f.vanished[name] = &made
+			continue
+		}
+		if result := f.creates[name].result; d.ID == 0 && result != nil {
+			created := *d
+			created.ID = result.Created.ID
+			f.vanished[name] = &created
 		}
 	}
+}
+
+// mayExist reports whether a record, which may be nil, is of a droplet that the cloud has or was asked for.
+func mayExist(d *inventory.Droplet) bool {
+	if d == nil {
+		return false
+	}
+	return d.ID != 0 || !d.Asked.IsZero()
+}
+
+// isRecordedAgain reports whether a vanished droplet has a record. One without an ID cannot stand for a droplet whose ID is known.
+func isRecordedAgain(s *inventory.State, d *inventory.Droplet) bool {
+	record := s.Droplets.Get(d.Name)
+	if record == nil {
+		return false
+	}
+	return record.ID != 0 || d.ID == 0
+}
+
+// isConfirmedGone reports whether a GET has shown that a vanished droplet is deleted, or no longer in its pool.
+func (f *Facts) isConfirmedGone(d *inventory.Droplet) bool {
+	if d.ID == 0 {
+		return false
+	}
+	lookup := f.calls(d.ID).lookup
+	isInOtherPool := lookup.Result == Found && lookup.Droplet.Pool != d.Pool
+	return lookup.Result == NotFound || lookup.Result == Untagged || isInOtherPool
+}
+
+// wasNeverCreated reports whether the create call of a vanished droplet has definitely failed.
+func (f *Facts) wasNeverCreated(d *inventory.Droplet) bool {
+	result := f.creates[d.Name].result
+	hasFailed := result != nil && result.Created == nil
+	return d.ID == 0 && hasFailed
 }
 
 // observeUnlisted tracks unrecorded droplets that disappeared since the last list.

@@ -6,6 +6,7 @@ import (
 	"github.com/doproxy/doproxy/fleet/internal/draft"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/inventory"
 )
 
 // Target is what package release requires of a pool's size and composition. The zero value requires nothing.
@@ -21,6 +22,9 @@ func Size(p *draft.Pool) int {
 	}
 	return release.TargetOf(observation(p)).Size(p.Record())
 }
+
+// NeedsAllDroplets reports whether a pool's rollout, which may be nil, has yet to replace or judge droplets.
+func NeedsAllDroplets(r *inventory.Rollout) bool { return !release.IsRolledOut(r) }
 
 // NextGeneration returns the generation of new droplets that are not on trial.
 func NextGeneration(p *draft.Pool) int64 {
