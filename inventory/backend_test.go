@@ -13,7 +13,8 @@ import (
 
 // TestBackendTraits fails for an option whose traits are undecided, or have no effect on a value of its type.
 func TestBackendTraits(t *testing.T) {
-	traits := regexp.MustCompile(`^(staged|immediate|endpoint) (admin|deployer) (public|secret) (http|tcp|worker) (servers|backend|frontend)$`)
+	traits := regexp.MustCompile(
+		`^(staged|immediate|endpoint) (admin|deployer) (public|secret) (http|tcp|worker) (servers|backend|frontend) (moves|stays)$`)
 	for _, f := range schema.Of(reflect.TypeFor[Backend]()) {
 		if !traits.MatchString(f.Tag.Get("traits")) {
 			t.Errorf("backend.%s needs a traits tag that matches %s: see the comment of Backend", f.Name, traits)

@@ -1,18 +1,23 @@
 package treatment
 
 import (
-	"cmp"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/routing"
 	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/inventory/schema"
 )
 
 // A change that moves a route usually moves its options too. While the route is pending, the old pool still has the requests, so it keeps
 // those options, with the values that its own application had. An option that the old pool declares always wins.
+
+// movableOptions are the options that move, except for the rules, which are matched by the requests that they select. A map has headers,
+// which move one by one. Any other value moves whole.
+var movableOptions = slices.DeleteFunc(schema.WithTrait[inventory.Backend]("moves"), func(f schema.Field) bool { return f.Name == "rules" })
 
 // MovingOptions returns the limits, headers and rules that a pool drops between before and after, and that taker sets in some form.
 func MovingOptions(before, after, taker *inventory.Backend) inventory.Backend {
@@ -21,16 +26,9 @@ func MovingOptions(before, after, taker *inventory.Backend) inventory.Backend {
 		m.taken = append(m.taken, r.Keys()...)
 	}
 
-	moving := inventory.Backend{
-		HTTPSOnly:            movingValue(m, "https_only", before.HTTPSOnly),
-		RateLimit:            movingValue(m, "rate_limit", before.RateLimit),
-		MaxBodyMiB:           movingValue(m, "max_body_mib", before.MaxBodyMiB),
-		MaxRequestsPerClient: movingValue(m, "max_requests_per_client", before.MaxRequestsPerClient),
-		Timeout:              movingValue(m, "timeout", before.Timeout),
-		RequestID:            movingValue(m, "request_headers."+before.RequestID, before.RequestID),
-		RequestHeaders:       m.headers("request_headers.", before.RequestHeaders),
-		RequestHeadersFrom:   m.headers("request_headers.", before.RequestHeadersFrom),
-		ResponseHeaders:      m.headers("response_headers.", before.ResponseHeaders),
+	var moving inventory.Backend
+	for _, option := range movableOptions {
+		option.In(&moving).Set(m.movingPart(&option, option.In(before)))
 	}
 	for _, r := range RulesOf("", before) {
 		isTaken := slices.ContainsFunc(r.Keys(), func(key string) bool { return hasKey(m.taken, key) })
@@ -47,20 +45,40 @@ type move struct{ declared, taken []string }
 
 func (m move) includes(key string) bool { return hasKey(m.taken, key) && !hasKey(m.declared, key) }
 
-func movingValue[T any](m move, key string, value T) (unset T) {
-	if m.includes(key) {
+// movingPart returns as much of an option's value as moves, which may be the zero value.
+func (m move) movingPart(option *schema.Field, value reflect.Value) reflect.Value {
+	if headers, isHeaders := reflect.TypeAssert[map[string]string](value); isHeaders {
+		return reflect.ValueOf(m.movingHeaders(option, headers))
+	}
+	if m.includes(valueKey(option, value)) {
 		return value
 	}
-	return unset
+	return reflect.Zero(value.Type())
 }
 
-func (m move) headers(prefix string, headers map[string]string) map[string]string {
+func (m move) movingHeaders(option *schema.Field, headers map[string]string) map[string]string {
 	moving := maps.Clone(headers)
-	maps.DeleteFunc(moving, func(name, _ string) bool { return !m.includes(prefix + name) })
+	maps.DeleteFunc(moving, func(name, _ string) bool { return !m.includes(headerKey(option, name)) })
 	if len(moving) == 0 {
 		return nil
 	}
 	return moving
+}
+
+// valueKey returns the key of an option that moves whole. Options that set the same request header have the same key.
+func valueKey(option *schema.Field, value reflect.Value) string {
+	if option.Name == "request_id" {
+		return "request_headers." + value.String()
+	}
+	return option.Name
+}
+
+// headerKey returns the key of one of an option's headers.
+func headerKey(option *schema.Field, name string) string {
+	if option.Name == "request_headers_from" {
+		return "request_headers." + name
+	}
+	return option.Name + "." + name
 }
 
 // hasKey ignores case, as the names of headers do.
@@ -69,19 +87,16 @@ func hasKey(keys []string, key string) bool {
 }
 
 // poolKeys returns the keys of a pool's own options that can move, in the form of Rule.Keys.
-func poolKeys(b *inventory.Backend) []string {
-	keys := Rule{Rule: &inventory.Rule{
-		Timeout: b.Timeout, MaxBodyMiB: b.MaxBodyMiB, RateLimit: b.RateLimit,
-		RequestHeaders: mergeHeaders(b.RequestHeaders, b.RequestHeadersFrom), ResponseHeaders: b.ResponseHeaders,
-	}}.Keys()
-	if b.HTTPSOnly {
-		keys = append(keys, "https_only")
-	}
-	if b.MaxRequestsPerClient > 0 {
-		keys = append(keys, "max_requests_per_client")
-	}
-	if b.RequestID != "" {
-		keys = append(keys, "request_headers."+b.RequestID)
+func poolKeys(b *inventory.Backend) (keys []string) {
+	for _, option := range movableOptions {
+		value := option.In(b)
+		if headers, isHeaders := reflect.TypeAssert[map[string]string](value); isHeaders {
+			for name := range headers {
+				keys = append(keys, headerKey(&option, name))
+			}
+		} else if !value.IsZero() {
+			keys = append(keys, valueKey(&option, value))
+		}
 	}
 	return keys
 }
@@ -134,15 +149,15 @@ func addOptions(b, moving *inventory.Backend) {
 		lacking.RequestHeadersFrom = nil
 	}
 
-	b.HTTPSOnly = b.HTTPSOnly || lacking.HTTPSOnly
-	b.RateLimit = cmp.Or(b.RateLimit, lacking.RateLimit)
-	b.MaxBodyMiB = cmp.Or(b.MaxBodyMiB, lacking.MaxBodyMiB)
-	b.MaxRequestsPerClient = cmp.Or(b.MaxRequestsPerClient, lacking.MaxRequestsPerClient)
-	b.Timeout = cmp.Or(b.Timeout, lacking.Timeout)
-	b.RequestID = cmp.Or(b.RequestID, lacking.RequestID)
-	b.RequestHeaders = mergeHeaders(b.RequestHeaders, lacking.RequestHeaders)
-	b.RequestHeadersFrom = mergeHeaders(b.RequestHeadersFrom, lacking.RequestHeadersFrom)
-	b.ResponseHeaders = mergeHeaders(b.ResponseHeaders, lacking.ResponseHeaders)
+	for _, option := range movableOptions {
+		value := option.In(b)
+		added := option.In(&lacking)
+		if headers, isHeaders := reflect.TypeAssert[map[string]string](value); isHeaders {
+			value.Set(reflect.ValueOf(mergeHeaders(headers, added.Interface().(map[string]string))))
+		} else if value.IsZero() {
+			value.Set(added)
+		}
+	}
 	b.Rules = mergeRules(RulesOf("", b), RulesOf("", &lacking))
 }
 
