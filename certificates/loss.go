@@ -3,7 +3,6 @@ package certificates
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/inventory"
@@ -105,8 +104,7 @@ func lacksAny(s *inventory.State, n *inventory.Node, name string, now time.Time)
 		return false
 	}
 
-	_, parent, _ := strings.Cut(name, ".")
-	wildcard := "*." + parent
+	wildcard := cmp.Or(inventory.WildcardOf(name), name)
 	if s.SiteCertificates.Get(name).IsValid(now) || s.SiteCertificates.Get(wildcard).IsValid(now) {
 		return false
 	}

@@ -198,13 +198,23 @@ func FallbackKey(name string) string { return "~" + name }
 // Covers says whether a certificate of the name is good for a host, both in lower case. A star stands for one label.
 func (c *SiteCertificate) Covers(host string) bool { return CoversHost(c.Name, host) }
 
+// WildcardOf returns the wildcard that would cover a host in a certificate, or "" if none can. A wildcard stands for exactly one label,
+// unlike that of a route. The host must be canonical: see CanonicalHost.
+func WildcardOf(host string) string {
+	label, parent, hasParent := strings.Cut(host, ".")
+	if !hasParent || label == "*" {
+		return ""
+	}
+	return "*." + parent
+}
+
 // CoversHost says whether a certificate for a name is good for a host.
 func CoversHost(name, host string) bool {
 	if name == host {
 		return true
 	}
-	_, parent, _ := strings.Cut(host, ".")
-	return name == "*."+parent && parent != "" && !strings.HasPrefix(host, "*")
+	isWildcard := strings.HasPrefix(name, "*.") && name != "*."
+	return isWildcard && CoveringName([]string{name}, host) != ""
 }
 
 // SiteNames returns the names that are to have a certificate, sorted: those that the settings list, or the hosts of all pools. Those
@@ -239,12 +249,12 @@ func (s *State) configuredSiteNames() []string {
 // CoveringName returns the name with a star, among names, whose certificate is good for another of them; empty if there is none. The names
 // are sorted.
 func CoveringName(names []string, name string) string {
-	_, parent, hasParent := strings.Cut(name, ".")
-	if !hasParent || strings.HasPrefix(name, "*") {
+	wildcard := WildcardOf(name)
+	if wildcard == "" || strings.HasPrefix(name, "*") { // nor is a partial wildcard covered, such as *a.example.com
 		return ""
 	}
-	if _, isThere := slices.BinarySearch(names, "*."+parent); isThere {
-		return "*." + parent
+	if _, isThere := slices.BinarySearch(names, wildcard); isThere {
+		return wildcard
 	}
 	return ""
 }

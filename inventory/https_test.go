@@ -42,6 +42,31 @@ func TestCoversHost(t *testing.T) {
 	}
 }
 
+func TestWildcardOf(t *testing.T) {
+	for _, c := range []struct {
+		host, wildcard string
+		isCovered      bool
+	}{
+		{"www.example.com", "*.example.com", true},
+		{"a.www.example.com", "*.www.example.com", true},
+		{"www.Example.com", "*.Example.com", true},
+		{"www.example.com.", "*.example.com.", true},
+		{"www.example.com:443", "*.example.com:443", true},
+		{".example.com", "*.example.com", true},
+		{"*a.example.com", "*.example.com", false},
+		{"localhost.", "*.", false},
+		{"*.example.com", "", false},
+		{"localhost", "", false},
+	} {
+		if got := WildcardOf(c.host); got != c.wildcard {
+			t.Errorf("WildcardOf(%q) = %q, want %q", c.host, got, c.wildcard)
+		}
+		if got := CoversHost(c.wildcard, c.host); got != c.isCovered {
+			t.Errorf("CoversHost(%q, %q) = %t, want %t", c.wildcard, c.host, got, c.isCovered)
+		}
+	}
+}
+
 func TestSiteNames(t *testing.T) {
 	pools := MapOf(map[string]*Pool{
 		"web": {PoolSpec: PoolSpec{Backend: Backend{Hosts: []string{"www.example.com", "*.shop.example.com", "localhost"}}}},

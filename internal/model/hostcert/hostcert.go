@@ -5,7 +5,6 @@ package hostcert
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/lists"
@@ -153,13 +152,7 @@ func FileOf(files []inventory.CertificateFile, host string, now time.Time) (expi
 }
 
 // Wildcard returns the wildcard that would cover a host, or "" if none can.
-func Wildcard(host string) string {
-	label, parent, hasParent := strings.Cut(host, ".")
-	if !hasParent || label == "*" {
-		return ""
-	}
-	return "*." + parent
-}
+func Wildcard(host string) string { return inventory.WildcardOf(host) }
 
 // recordsOf returns a host's own record and then that of its wildcard, as far as they exist.
 func recordsOf(st *inventory.State, host string) (all []*inventory.SiteCertificate) {
