@@ -45,3 +45,8 @@ func ByKey[K cmp.Ordered, V any](m map[K]V) iter.Seq2[K, V] {
 
 // IsSame reports whether two slices are the same part of the same array, without comparing their items.
 func IsSame[T any](a, b []T) bool { return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0]) }
+
+// HaveSameItems reports whether two slices differ at most in their order.
+func HaveSameItems[T cmp.Ordered](a, b []T) bool {
+	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
+}

@@ -1,45 +1,21 @@
 package release
 
 import (
-	"cmp"
-	"reflect"
 	"slices"
 
+	"github.com/doproxy/doproxy/internal/model/lists"
+	"github.com/doproxy/doproxy/internal/model/withdrawn"
 	"github.com/doproxy/doproxy/inventory"
 )
 
 // ChangedAccess returns a differing field that decides who is root on a droplet, or which networks and firewalls admit it, or "".
 func ChangedAccess(a, b *inventory.Template) string {
-	none := new(inventory.Container)
-	vpc := func(v inventory.Variant) string { return v.VPC }
-	source := func(v inventory.Variant) string { return string(v.UserDataSource) }
-	switch {
-	case !reflect.DeepEqual(cmp.Or(a.Container, none).HostScripts, cmp.Or(b.Container, none).HostScripts):
-		return "template.container.host_scripts"
-	case !haveSameItems(a.SSHKeys, b.SSHKeys):
-		return "template.ssh_keys"
-	case !haveSameItems(a.Tags, b.Tags):
-		return "template.tags"
-	case !haveSameItems(variantValues(a, vpc), variantValues(b, vpc)):
-		return "template.vpc"
-	case !haveSameItems(variantValues(a, source), variantValues(b, source)):
-		return "template.user_data_source"
-	}
-	return ""
-}
-
-// variantValues returns the distinct values that a template's variants set for a field.
-func variantValues(t *inventory.Template, field func(inventory.Variant) string) (values []string) {
-	for _, v := range t.Resolve() {
-		if value := field(v); value != "" && !slices.Contains(values, value) {
-			values = append(values, value)
+	for _, field := range withdrawn.Fields {
+		if field.Differs != nil && field.Differs(a, b) {
+			return field.Path
 		}
 	}
-	return values
-}
-
-func haveSameItems(a, b []string) bool {
-	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
+	return ""
 }
 
 // WithAdditions returns an earlier template with the current tags and SSH keys, where those lists have only grown.
@@ -64,7 +40,9 @@ func HasKeptAdditions(st *inventory.State, g *inventory.Generation) bool {
 	if restored == nil {
 		return false
 	}
-	return !haveSameItems(restored.Template.Tags, g.Template.Tags) || !haveSameItems(restored.Template.SSHKeys, g.Template.SSHKeys)
+	hasSameTags := lists.HaveSameItems(restored.Template.Tags, g.Template.Tags)
+	hasSameKeys := lists.HaveSameItems(restored.Template.SSHKeys, g.Template.SSHKeys)
+	return !hasSameTags || !hasSameKeys
 }
 
 // CarriesAccessChange reports whether the rollout of a pool, or of one that is linked to it, has a change of access that only an admin may

@@ -1,29 +1,18 @@
 package release
 
-import "github.com/doproxy/doproxy/inventory"
+import (
+	"github.com/doproxy/doproxy/internal/model/withdrawn"
+	"github.com/doproxy/doproxy/inventory"
+)
 
-// accessField copies a field of a container pool's template that ChangedAccess compares.
-type accessField func(to, from *inventory.Template)
-
-var accessFields = []accessField{
-	func(to, from *inventory.Template) { to.Tags = from.Tags },
-	func(to, from *inventory.Template) { to.SSHKeys = from.SSHKeys },
-	func(to, from *inventory.Template) { // a VPC is in one region, and variants have their own
-		to.VPC = from.VPC
-		to.Region = from.Region
-		to.Variants = from.Variants
-	},
-	func(to, from *inventory.Template) {
-		if to.Container != nil && from.Container != nil {
-			to.Container = new(*to.Container)
-			to.Container.HostScripts = from.Container.HostScripts
-		}
-	},
-}
-
-func (copyField accessField) differs(a, b *inventory.Template) bool {
+// copyChangesAccess reports whether copying a field from b would change the access of a. Unlike Field.Differs, it ignores what cannot be
+// copied, such as host scripts when only one template has a container.
+func copyChangesAccess(field *withdrawn.Field, a, b *inventory.Template) bool {
+	if field.Copy == nil {
+		return false
+	}
 	mixed := *a
-	copyField(&mixed, b)
+	field.Copy(&mixed, b)
 	return ChangedAccess(a, &mixed) != ""
 }
 
@@ -35,7 +24,7 @@ type accessChange struct {
 	isRemoval    bool // an admin has removed a key or script
 }
 
-func lastAccessChange(st *inventory.State, p *inventory.Pool, field accessField) accessChange {
+func lastAccessChange(st *inventory.State, p *inventory.Pool, field *withdrawn.Field) accessChange {
 	change := accessChange{isComplete: IsUntried(st, p)}
 	history := st.PoolGenerations(p.Name) // the newest first
 	for i := 1; i < len(history); i++ {
@@ -44,7 +33,7 @@ func lastAccessChange(st *inventory.State, p *inventory.Pool, field accessField)
 		if !newer.Completed.IsZero() || newer.LastState == string(Untried) {
 			change.isComplete = true
 		}
-		if field.differs(&older.Template, &newer.Template) {
+		if copyChangesAccess(field, &older.Template, &newer.Template) {
 			change.isSeparate = Same(older.Template.Container, newer.Template.Container)
 			return change
 		}
@@ -57,16 +46,16 @@ func lastAccessChange(st *inventory.State, p *inventory.Pool, field accessField)
 func restoreKeeping(st *inventory.State, p *inventory.Pool, g *inventory.Generation, stays func(accessChange) bool) {
 	current := *p
 	p.RestoreTemplate(g)
-	for _, field := range accessFields {
-		if !field.differs(&p.Template, &current.Template) {
+	for _, field := range withdrawn.Fields {
+		if !copyChangesAccess(&field, &p.Template, &current.Template) {
 			continue
 		}
 		withEarlierField := current.Template
-		field(&withEarlierField, &p.Template)
-		change := lastAccessChange(st, p, field)
+		field.Copy(&withEarlierField, &p.Template)
+		change := lastAccessChange(st, p, &field)
 		change.isRemoval = returnsRemovedAccess(st, &current, &withEarlierField)
 		if stays(change) {
-			field(&p.Template, &current.Template)
+			field.Copy(&p.Template, &current.Template)
 		}
 	}
 }

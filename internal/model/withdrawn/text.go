@@ -14,31 +14,11 @@ import (
 const maxNamed = 5
 
 // Field returns the path of the pool's field that has the credential.
-func (c Credential) Field() string {
-	switch c.Kind {
-	case Secret:
-		return "template.container.secrets"
-	case Registry:
-		return "template.container.registry.password"
-	case SSHKey:
-		return "template.ssh_keys"
-	case Script:
-		return "template.container.host_scripts"
-	}
-	return "backend.access"
-}
+func (c Credential) Field() string { return fieldOf(c.Kind).Path }
 
 // String names the credential, without its value.
 func (c Credential) String() string {
-	text := map[string]string{
-		Secret:      "secret " + c.Name,
-		Registry:    "the registry password",
-		SSHKey:      "SSH key " + c.Name,
-		Script:      "host script " + c.Name,
-		User:        "user " + c.Name,
-		Password:    "the password of user " + c.Name,
-		Certificate: "client certificate " + c.Name,
-	}[c.Kind]
+	text := strings.Replace(fieldOf(c.Kind).kinds[c.Kind], "NAME", c.Name, 1)
 	switch {
 	case c.Kind == SSHKey && c.Name == "":
 		return "the default SSH keys"

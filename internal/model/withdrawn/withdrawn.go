@@ -11,20 +11,6 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// The kinds of credentials. Their values are stored.
-const (
-	Secret      = "secret"
-	Registry    = "registry"
-	SSHKey      = "ssh_key" // without a name, the default keys
-	Script      = "script"
-	User        = "user"
-	Password    = "password"    // of a User
-	Certificate = "certificate" // a name in an access rule
-)
-
-// RegistryPassword is the name of a Registry credential. No environment variable can have it.
-const RegistryPassword = "registry.password"
-
 // Credential is something in a pool that grants access.
 type Credential struct {
 	Kind string
@@ -39,7 +25,7 @@ type Credential struct {
 }
 
 // IsEncrypted reports whether the credential is a secret or a registry password. All others are access.
-func (c Credential) IsEncrypted() bool { return c.Kind == Secret || c.Kind == Registry }
+func (c Credential) IsEncrypted() bool { return fieldOf(c.Kind).isEncrypted }
 
 // IsSecret reports whether the credential is one of a container's secrets.
 func (c Credential) IsSecret() bool { return c.Kind == Secret }
@@ -47,8 +33,7 @@ func (c Credential) IsSecret() bool { return c.Kind == Secret }
 // NeedsAdmin reports whether the credential is root access that an admin removed. An edited script does not count, because a rollback
 // must be able to undo a bad edit.
 func (c Credential) NeedsAdmin() bool {
-	isRoot := c.Kind == SSHKey || c.Kind == Script
-	return isRoot && c.IsBinding && !c.IsReplaced
+	return fieldOf(c.Kind).isRoot && c.IsBinding && !c.IsReplaced
 }
 
 // List has credentials in a stable order.
@@ -107,46 +92,11 @@ func identify(st *inventory.State, kind, name string) string {
 	return kind + " " + name
 }
 
-func credentialsOf(st *inventory.State, spec *inventory.PoolSpec) List {
-	all := ofContainer(spec.Template.Container)
-	for _, key := range spec.Template.SSHKeys {
-		all = append(all, Credential{Kind: SSHKey, Name: key})
-	}
-	hasDefaultKeys := st.Settings != nil && len(st.Settings.DefaultSSHKeys()) > 0
-	if hasDefaultKeys && len(spec.Template.SSHKeys) == 0 {
-		all = append(all, Credential{Kind: SSHKey})
-	}
-
-	for _, rule := range spec.Backend.Access {
-		place := " on " + cmp.Or(rule.Path, "/")
-		for user, hash := range lists.ByKey(rule.BasicAuth) {
-			all = append(all, Credential{Kind: User, Name: user + place}, Credential{Kind: Password, Name: user + place, value: hash})
+func credentialsOf(st *inventory.State, spec *inventory.PoolSpec) (all List) {
+	for _, field := range Fields {
+		if field.credentials != nil {
+			all = append(all, field.credentials(st, spec)...)
 		}
-		for _, name := range rule.ClientCertificates {
-			all = append(all, Credential{Kind: Certificate, Name: name + place})
-		}
-	}
-	return all
-}
-
-func ofContainer(c *inventory.Container) (all List) {
-	if c == nil {
-		return nil
-	}
-	for name, value := range lists.ByKey(c.Secrets) {
-		all = append(all, Credential{Kind: Secret, Name: name, value: value})
-	}
-	addIfSet := func(kind, name, value string) {
-		if value != "" {
-			all = append(all, Credential{Kind: kind, Name: name, value: value})
-		}
-	}
-	if c.Registry != nil {
-		addIfSet(Registry, RegistryPassword, c.Registry.Password)
-	}
-	if c.HostScripts != nil {
-		addIfSet(Script, "setup", c.HostScripts.Setup)
-		addIfSet(Script, "shutdown", c.HostScripts.Shutdown)
 	}
 	return all
 }
@@ -154,6 +104,6 @@ func ofContainer(c *inventory.Container) (all List) {
 // ChangedSecrets returns the sorted names of the secrets in which two containers differ. Either may be nil.
 func ChangedSecrets(a, b *inventory.Container) []string {
 	none := new(inventory.Container)
-	names := lists.Set(append(ofContainer(a), ofContainer(b)...).Where(Credential.IsSecret).Names())
+	names := lists.Set(secretsOf(a).Names(), secretsOf(b).Names())
 	return slices.DeleteFunc(names, func(name string) bool { return cmp.Or(a, none).Secrets[name] == cmp.Or(b, none).Secrets[name] })
 }
