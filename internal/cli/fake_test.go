@@ -26,6 +26,7 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/fleet"
 	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/cli/output"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -44,6 +45,7 @@ type fake struct {
 	clusterFake
 	storeFake
 	accessFake
+	changesFake
 	autoscaler *doproxyv1.Autoscaler
 	rollout    *rolloutFake
 	sites      []*doproxyv1.SiteCertificate
@@ -525,6 +527,7 @@ func (f *fake) Apply(stream grpc.BidiStreamingServer[doproxyv1.ApplyRequest, dop
 		}
 		reqs = append(reqs, req)
 	}
+	var answers []*doproxyv1.ApplyResponse
 	for _, req := range reqs {
 		f.mu.Lock()
 		etag := "none"
@@ -535,6 +538,7 @@ func (f *fake) Apply(stream grpc.BidiStreamingServer[doproxyv1.ApplyRequest, dop
 		}
 		f.mu.Unlock()
 		if req.GetEtag() != "" && req.GetEtag() != etag {
+			_ = sendApplied(stream, answers, "")
 			return refusal(codes.Aborted, "POOL_CHANGED", "it changed meanwhile; nothing was changed", "", "")
 		}
 		answer := &doproxyv1.ApplyResponse{PreviousEtag: etag}
@@ -543,6 +547,14 @@ func (f *fake) Apply(stream grpc.BidiStreamingServer[doproxyv1.ApplyRequest, dop
 		} else {
 			answer.Object = &doproxyv1.ApplyResponse_Pool{Pool: f.applyPool(proto.CloneOf(req.GetPool()), reqs[0].GetValidateOnly())}
 		}
+		answers = append(answers, answer)
+	}
+	return sendApplied(stream, answers, f.newApplyChange(reqs, answers))
+}
+
+func sendApplied(stream doproxyv1.ClusterService_ApplyServer, answers []*doproxyv1.ApplyResponse, operation string) error {
+	for _, answer := range answers {
+		answer.Operation = operation
 		if err := stream.Send(answer); err != nil {
 			return err
 		}
@@ -672,7 +684,9 @@ func (f *fake) ScalePool(_ context.Context, req *doproxyv1.ScalePoolRequest) (*d
 			}
 		}
 	}
-	return &doproxyv1.ScalePoolResponse{Pool: after, PreviousDesired: before, Forecast: f.predict(req.GetValidateOnly())}, nil
+	res := &doproxyv1.ScalePoolResponse{Pool: after, PreviousDesired: before, Forecast: f.predict(req.GetValidateOnly())}
+	res.Operation = f.newChange(req.GetValidateOnly(), change.ForScale(output.PoolID(p.GetName()), before, want))
+	return res, nil
 }
 
 // raise brings one droplet to serve.

@@ -43,6 +43,14 @@ func (f *fake) WatchOperation(req *doproxyv1.WatchOperationRequest, stream grpc.
 		return err
 	}
 	parts := strings.Split(strings.TrimPrefix(req.GetName(), "operations/"), ".")
+	if parts[0] == "changes" {
+		return f.watchChange(parts[1:], stream)
+	}
+	return f.watchNamed(parts, stream)
+}
+
+// watchNamed follows an operation that describes the present state. parts are those of its name.
+func (f *fake) watchNamed(parts []string, stream grpc.ServerStreamingServer[doproxyv1.Operation]) error {
 	switch last := parts[len(parts)-1]; {
 	case last == api.OperationRestart:
 		return f.watchRestart(stream)

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/change"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -75,21 +76,41 @@ func (f *rolloutFake) change(req proto.Message) (*doproxyv1.Rollout, error) {
 	return f.answer, nil
 }
 
+// newRolloutChange returns the operation of a request that begins or continues the rollout.
+func (f *rolloutFake) newRolloutChange(isDryRun bool) string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.newChange(isDryRun, change.ForRollout("web", f.answer.GetGeneration()))
+}
+
+// continueRollout responds to a request whose operation is a field of the rollout.
+func (f *rolloutFake) continueRollout(req proto.Message, isDryRun bool) (*doproxyv1.Rollout, error) {
+	r, err := f.change(req)
+	if r == nil {
+		return nil, err
+	}
+	r = proto.CloneOf(r)
+	if operation := f.newRolloutChange(isDryRun); operation != "" {
+		r.Operation = &operation
+	}
+	return r, nil
+}
+
 func (f *rolloutFake) PauseRollout(_ context.Context, req *doproxyv1.PauseRolloutRequest) (*doproxyv1.Rollout, error) {
 	return f.change(req)
 }
 
 func (f *rolloutFake) ResumeRollout(_ context.Context, req *doproxyv1.ResumeRolloutRequest) (*doproxyv1.Rollout, error) {
-	return f.change(req)
+	return f.continueRollout(req, req.GetValidateOnly())
 }
 
 func (f *rolloutFake) PromoteRollout(_ context.Context, req *doproxyv1.PromoteRolloutRequest) (*doproxyv1.Rollout, error) {
-	return f.change(req)
+	return f.continueRollout(req, req.GetValidateOnly())
 }
 
 func (f *rolloutFake) UndoRollout(_ context.Context, req *doproxyv1.UndoRolloutRequest) (*doproxyv1.UndoRolloutResponse, error) {
 	r, err := f.change(req)
-	m := &doproxyv1.UndoRolloutResponse{Rollout: r, RestoredGeneration: 3,
+	m := &doproxyv1.UndoRolloutResponse{Rollout: r, RestoredGeneration: 3, Operation: f.newRolloutChange(req.GetValidateOnly()),
 		Changes: []*doproxyv1.FieldChange{{Field: "image", Before: "debian-13-x64", After: "debian-12-x64"}}}
 	if req.GetValidateOnly() {
 		m.Forecast = tenReplaced()
@@ -99,7 +120,7 @@ func (f *rolloutFake) UndoRollout(_ context.Context, req *doproxyv1.UndoRolloutR
 
 func (f *rolloutFake) RestartRollout(_ context.Context, req *doproxyv1.RestartRolloutRequest) (*doproxyv1.RestartRolloutResponse, error) {
 	r, err := f.change(req)
-	return &doproxyv1.RestartRolloutResponse{Rollout: r}, err
+	return &doproxyv1.RestartRolloutResponse{Rollout: r, Operation: f.newRolloutChange(req.GetValidateOnly())}, err
 }
 
 func tenReplaced() *doproxyv1.RolloutForecast {

@@ -37,6 +37,7 @@ func TestOtherVersions(t *testing.T) {
 		t.Errorf("stderr:\n%s", got.err)
 	}
 	// What keeps work from its end is said by nodes that do not know operations, too.
+	b.fake.returnsNoOperations = true
 	b.fake.before = func(m proto.Message) error {
 		if _, ok := m.(*doproxyv1.WatchOperationRequest); ok {
 			return status.Error(codes.Unimplemented, "unknown service")

@@ -1,0 +1,99 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/doproxy/doproxy/internal/change"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+)
+
+// watchedChanges counts the watches of operations that responses have named, and those of the present state.
+func (f *fake) watchedChanges() (named, present int) {
+	for _, req := range sent[*pb.WatchOperationRequest](f) {
+		if strings.HasPrefix(req.GetName(), change.OperationName("")) {
+			named++
+		} else {
+			present++
+		}
+	}
+	return named, present
+}
+
+// changeCase is a command that waits for a change.
+type changeCase struct {
+	args    []string
+	prepare func(*fake) // may be nil
+	exit    int
+}
+
+func (c changeCase) run(t *testing.T, isOlderAgent bool) (got result, f *fake) {
+	inSimulatedTime(t, func(t *testing.T, b *bench) {
+		f = b.fake
+		f.returnsNoOperations = isOlderAgent
+		f.rollout.answer = rollingOut("progressing", 0)
+		f.rollout.course = []*pb.WatchRolloutResponse{watched(rollingOut("progressing", 7)), watched(rollingOut("complete", 10))}
+		if c.prepare != nil {
+			c.prepare(f)
+		}
+		got = b.run(append(c.args, "--no-progress", "--timeout", "1m")...)
+	})
+	return got, f
+}
+
+func changeCases(t *testing.T) map[string]changeCase {
+	file := filepath.Join(t.TempDir(), "pools.yml")
+	text := "pools: [{name: api, desired: 1, backend: {hosts: [api.test]}, template: {region: nyc3, size: s-1vcpu-1gb, image: debian-12-x64}}]"
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	idle := func(f *fake) { f.idle = true }
+	protect := func(f *fake) {
+		for _, d := range f.droplets {
+			d.Protected = true
+		}
+	}
+	pause := func(f *fake) {
+		paused := rollingOut("progressing", 7)
+		paused.Pause = &pb.RolloutPause{Reason: "request"}
+		f.rollout.course[1] = watched(paused)
+	}
+	return map[string]changeCase{
+		"apply":                   {args: []string{"apply", file}},
+		"apply that times out":    {args: []string{"apply", file}, prepare: idle, exit: ExitTimeout},
+		"scale":                   {args: []string{"scale", "web=3"}},
+		"scale that is blocked":   {args: []string{"scale", "web=1"}, prepare: protect, exit: ExitRefused},
+		"rollback":                {args: []string{"rollback", "web"}},
+		"rollback that is paused": {args: []string{"rollback", "web"}, prepare: pause, exit: ExitRefused},
+	}
+}
+
+func TestCommandsFollowTheirOperation(t *testing.T) {
+	for name, c := range changeCases(t) {
+		t.Run(name, func(t *testing.T) {
+			got, f := c.run(t, false)
+			if got.exit != c.exit {
+				t.Errorf("exit code %d, want %d\n%s%s", got.exit, c.exit, got.out, got.err)
+			}
+			if named, present := f.watchedChanges(); named == 0 || present > 0 {
+				t.Errorf("got %d watches of the change and %d of the present state, want only the former", named, present)
+			}
+		})
+	}
+}
+
+func TestOlderAgentGivesTheSameResult(t *testing.T) {
+	for name, c := range changeCases(t) {
+		t.Run(name, func(t *testing.T) {
+			want, _ := c.run(t, false)
+			got, _ := c.run(t, true)
+			if diff := cmp.Diff(want, got, cmp.AllowUnexported(result{})); diff != "" {
+				t.Errorf("(-with an operation +without):\n%s", diff)
+			}
+		})
+	}
+}
