@@ -280,3 +280,19 @@ func TestRepeatedRequestIDResumesWaitingInTheCLI(t *testing.T) {
 		s.wantResult("operations/requests.s1", failed)
 	})
 }
+
+func TestRepeatedRequestIDWaitsUntilTheCauseIsFixed(t *testing.T) {
+	runWith(t, agenttest.Options{Nodes: 1}, shop("desired: 1"), func(s site) {
+		const restart = "rollout restart shop --request-id r1"
+		s.expect(0, restart+" --no-wait")
+		s.expect(0, "rollout pause shop")
+		s.expect(4, restart, "it was paused manually")
+		s.expect(4, restart, "it was paused manually")
+
+		s.expect(0, "rollout resume shop --no-wait")
+		s.expect(0, restart, "Success: shop is rolled out")
+
+		s.expect(0, "rollout status shop", "generation 2 is rolled out")
+		s.wantResult("operations/requests.r1", result{codes.FailedPrecondition, api.ReasonOperationStopped, "paused"})
+	})
+}
