@@ -132,6 +132,20 @@ func TestMaintenanceOffRunsNewChecks(t *testing.T) {
 	})
 }
 
+func TestRepeatedMaintenanceOffStillFailsItsChecks(t *testing.T) {
+	runDeployTest(t, agenttest.Options{Nodes: 1}, func(d deployTest) {
+		d.Doproxy("apply", "-f", d.sizedFile("min: 1"))
+		d.Doproxy("maintenance", "on", "web")
+		d.Doproxy("apply", "-f", d.sizedFile("min: 1\nrollout: {checks: [{path: /, status: '418'}]}"))
+		for range 2 {
+			d.expect(4, "fails a declared check", "maintenance", "off", "web", "--request-id", "m1")
+		}
+
+		d.Doproxy("apply", "-f", d.sizedFile("min: 1\nrollout: {checks: [{path: /}]}"))
+		d.expect(0, "no longer serves its maintenance page", "maintenance", "off", "web", "--request-id", "m1")
+	})
+}
+
 func TestMaintenanceBelongsToItsCaller(t *testing.T) {
 	runDeployTest(t, agenttest.Options{}, func(d deployTest) {
 		alice, bob := d.operatorToken("alice", "web"), d.operatorToken("bob", "web")

@@ -67,6 +67,9 @@ const MetadataCodeIfConfirmed = "code_if_confirmed"
 // None is the ID of every change without steps, which needs no record.
 const None = "none"
 
+// Again follows the number of a step in the name of an operation that waits for it once more, and stores no result.
+const Again = "again"
+
 // OperationName returns the name of a change's operation.
 func OperationName(id string) string { return api.OperationName("changes", id) }
 

@@ -7,7 +7,9 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"google.golang.org/protobuf/proto"
 
+	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/change"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -93,6 +95,29 @@ func TestOlderAgentGivesTheSameResult(t *testing.T) {
 			got, _ := c.run(t, true)
 			if diff := cmp.Diff(want, got, cmp.AllowUnexported(result{})); diff != "" {
 				t.Errorf("(-with an operation +without):\n%s", diff)
+			}
+		})
+	}
+}
+
+// TestStoredFailure runs against an agent that has stored a failure, knows no later watch of the step, and whose pool has since recovered.
+func TestStoredFailure(t *testing.T) {
+	failure := &pb.Operation{Title: "Scaling web", State: pb.Operation_STATE_FAILED, Outcome: api.OutcomeFailed}
+	last := proto.CloneOf(failure)
+	last.Steps = []*pb.OperationStep{{Kind: string(change.Size), Pool: "web", Result: failure}}
+	end := api.WithOutcome(api.SurplusProtected("pools/web", 1, 2), api.OutcomeFailed)
+	pool := &pb.Pool{Name: "pools/web", Desired: proto.Int32(1), Serving: 1}
+	state := replies{
+		"ScalePool": &pb.ScalePoolResponse{Pool: pool, PreviousDesired: 2, Operation: change.OperationName("a")},
+		"GetPool":   pool,
+	}
+
+	for args, want := range map[string]int{"scale web=1": ExitRefused, "scale web=1 --request-id s1": 0} {
+		t.Run(args, func(t *testing.T) {
+			b := newBench(t)
+			b.serveReplies(state, last, end)
+			if got := b.run(strings.Fields(args)...); got.exit != want {
+				t.Errorf("exit code %d, want %d\n%s%s", got.exit, want, got.out, got.err)
 			}
 		})
 	}

@@ -58,12 +58,12 @@ func (f *fake) newApplyChange(reqs []*pb.ApplyRequest, responses []*pb.ApplyResp
 	return f.newChange(reqs[0].GetValidateOnly(), slices.Concat(pools, settings))
 }
 
-// watchChange follows one step of a change. parts are those of its name after "changes".
+// watchChange follows one step of a change, and stores no result. parts are those of its name after "changes".
 func (f *fake) watchChange(parts []string, stream grpc.ServerStreamingServer[pb.Operation]) error {
 	f.mu.Lock()
 	steps := f.changes[parts[0]]
 	f.mu.Unlock()
-	number, _ := strconv.Atoi(strings.Join(parts[1:], "."))
+	number, _ := strconv.Atoi(strings.TrimSuffix(strings.Join(parts[1:], "."), "."+change.Again))
 	if number < 1 || number > len(steps) {
 		return &api.Error{Code: codes.NotFound, Reason: api.ReasonRequestNotFound, Message: "there is no such change"}
 	}

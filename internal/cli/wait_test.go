@@ -38,6 +38,9 @@ func (b *bench) serveReplies(all replies, last *pb.Operation, end error) {
 		if !strings.HasPrefix(req.GetName(), change.OperationName("")) {
 			return stream.SendMsg(&pb.Operation{State: pb.Operation_STATE_SUCCEEDED})
 		}
+		if strings.HasSuffix(req.GetName(), "."+change.Again) { // as the first released agents with operations do
+			return &api.Error{Code: codes.NotFound, Reason: api.ReasonRequestNotFound}
+		}
 		if last != nil {
 			_ = stream.SendMsg(last)
 		}

@@ -281,6 +281,25 @@ func TestRepeatedRequestIDResumesWaitingInTheCLI(t *testing.T) {
 	})
 }
 
+func TestStepIsJudgedAgainByThePresentState(t *testing.T) {
+	runWith(t, agenttest.Options{Nodes: 1}, shop("desired: 1"), func(s site) {
+		s.expect(0, "droplet protect shop-0")
+		operation := s.sendScale(0, "")
+		s.wantResult(operation+".1", failed)
+		s.wantResult(operation+".1.again", failed)
+
+		s.expect(0, "droplet unprotect shop-0")
+		s.wantResult(operation+".1.again", complete)
+		s.wantResult(operation+".1", failed)
+
+		s.expect(0, "scale shop=1")
+		s.wantResult(operation+".1.again", superseded)
+		for _, suffix := range []string{".again", ".0.again", ".2.again", "x.1.again"} {
+			s.wantResult(operation+suffix, result{Code: codes.NotFound, Reason: api.ReasonRequestNotFound})
+		}
+	})
+}
+
 func TestRepeatedRequestIDWaitsUntilTheCauseIsFixed(t *testing.T) {
 	runWith(t, agenttest.Options{Nodes: 1}, shop("desired: 1"), func(s site) {
 		const restart = "rollout restart shop --request-id r1"

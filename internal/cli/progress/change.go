@@ -46,15 +46,18 @@ func FollowChange(s *session.Session, operation string, pools int, show func(*Ch
 	return show(newLegacyChange(s, pools))
 }
 
-// FollowStep waits for a change that has one step, and returns its last message. steps is for Plan.
+// FollowStep waits for a change that has one step, and returns its last message. steps is for Plan. A command that is repeated with its
+// --request-id after a failure resumes waiting, because the cause may be fixed.
 func FollowStep(s *session.Session, operation string, steps []change.Step) (last *doproxyv1.Operation, err error) {
 	err = FollowChange(s, operation, 1, func(c *Change) (err error) {
-		if hasStopped(c.Next().GetResult()) { // a command with an earlier --request-id resumes waiting, as the cause may be fixed
-			c = newLegacyChange(s, 1)
-		}
 		c.Plan(steps)
+		await := c.Await
+		if s.HasRequestID && hasStopped(c.Next().GetResult()) {
+			await = c.AwaitAgain
+		}
+
 		for err == nil && c.Next() != nil {
-			last, err = c.Await()
+			last, err = await()
 		}
 		return err
 	})
@@ -108,12 +111,29 @@ func (c *Change) Await() (*doproxyv1.Operation, error) {
 	} else {
 		c.pools.isStale = true
 	}
+	return c.follow(step, source, c.name+"."+strconv.Itoa(c.done))
+}
+
+// AwaitAgain is like Await, but the server judges the step by the present state, and not by a result that it may have stored.
+func (c *Change) AwaitAgain() (*doproxyv1.Operation, error) {
+	if c.legacy != nil {
+		return c.legacy.await()
+	}
+	step := c.Next()
+	c.done++
+	c.unshown = nil
+	c.pools.isStale = true
+	return c.follow(step, c.s.WatchOperation, c.name+"."+strconv.Itoa(c.done)+"."+change.Again)
+}
+
+// follow shows a step, whose operation has a name, until it ends.
+func (c *Change) follow(step *doproxyv1.OperationStep, source Source, name string) (*doproxyv1.Operation, error) {
 	hint := StatusHint
 	if change.Kind(step.GetKind()).FollowsRollout() {
 		hint = rolloutHint(step.GetSubject())
 	}
 
-	last, err := FollowWith(c.s, source, c.name+"."+strconv.Itoa(c.done), nil, hint)
+	last, err := FollowWith(c.s, source, name, nil, hint)
 	if err != nil {
 		c.isForgotten = isUnknownOperation(err)
 		return last, err

@@ -32,6 +32,8 @@ type Session struct {
 	Format         string       // table, plain or json
 	Style          output.Style // of Out
 	ErrStyle       output.Style // of ErrOut
+	// HasRequestID says that --request-id is set, so the command may repeat an earlier one.
+	HasRequestID bool
 	// announced ensures that the context is printed only once.
 	announced sync.Once
 	// exposures has the warnings about public URLs that were printed, as keys. The value is nil until they are accepted.
@@ -49,6 +51,7 @@ func (c *CLI) Run(f func(s *Session, args []string) error, formats ...string) fu
 		}
 		defer s.Close()
 		s.Op = OperationName(cmd, args)
+		s.HasRequestID = cmd.Flags().Changed("request-id")
 		s.WarnExposedFiles(s.Via)
 		s.recordFirstContext()
 		ctx, cancel := s.Ctx, context.CancelFunc(func() {})

@@ -278,7 +278,8 @@ type Operation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A call that starts lasting work returns operations/changes.{id}. That ends with the result that
 	// the CLI's exit code gives, and keeps it for at least an hour, whatever changes later. Append
-	// ".{number}" to watch only one of its steps, counting from 1.
+	// ".{number}" to watch only one of its steps, counting from 1. With ".{number}.again", that step
+	// is judged by the cluster as it is now, and its stored result stays unchanged.
 	//
 	// operations/requests.{request_id} is the change of the caller's request with this ID. For
 	// CreateDroplets and DeleteDroplets, it follows their droplets until it has succeeded.

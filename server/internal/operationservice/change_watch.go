@@ -31,11 +31,15 @@ type changeWatch struct {
 // changeOperation returns the operation whose name has text after "changes.".
 func (s *Service) changeOperation(ctx context.Context, text string) (operation, error) {
 	id, number, hasStep := strings.Cut(text, ".")
+	number, isAgain := strings.CutSuffix(number, "."+change.Again)
 	step, _ := strconv.Atoi(number)
 	if inventory.ValidName(id) != nil || (hasStep && step < 1) {
 		return nil, changeNotFound(text)
 	}
 	w := &changeWatch{tracker: s.newTracker(), id: id, step: step}
+	if isAgain {
+		return w.again(ctx, change.OperationName(text))
+	}
 	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
 		a, err := w.look(ctx, st, now)
 		if err != nil {
