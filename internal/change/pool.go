@@ -18,6 +18,8 @@ type Request struct {
 	HasDesired bool `json:"has_desired,omitempty"` // it sets this pool's size
 	IsDeploy   bool `json:"deploy,omitempty"`      // it sets only the template
 	IsRestore  bool `json:"restore,omitempty"`
+	// AwaitsServingOnly means that the server adds none of its own verdicts to the steps of ForPool.
+	AwaitsServingOnly bool `json:"-"`
 	// IsOutsideTrial means that the call asks for no staged backend option. ForPool sets it for a deploy.
 	IsOutsideTrial bool `json:"outside_trial,omitempty"`
 

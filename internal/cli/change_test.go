@@ -49,7 +49,7 @@ func (c changeCase) run(t *testing.T, isOlderAgent bool) (got result, f *fake) {
 
 func changeCases(t *testing.T) map[string]changeCase {
 	file := filepath.Join(t.TempDir(), "pools.yml")
-	text := "pools: [{name: api, desired: 1, backend: {hosts: [api.test]}, template: {region: nyc3, size: s-1vcpu-1gb, image: debian-12-x64}}]"
+	text := "ingress: {}\npools: [{name: api, desired: 1, backend: {hosts: [api.test]}, template: {region: nyc3, size: s-1vcpu-1gb, image: debian-12-x64}}]"
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -67,6 +67,8 @@ func changeCases(t *testing.T) map[string]changeCase {
 	return map[string]changeCase{
 		"apply":                   {args: []string{"apply", file}},
 		"apply that times out":    {args: []string{"apply", file}, prepare: idle, exit: ExitTimeout},
+		"restore":                 {args: []string{"restore", "--yes", file}},
+		"restore --take-over":     {args: []string{"restore", "--yes", "--take-over", file}},
 		"scale":                   {args: []string{"scale", "web=3"}},
 		"scale that is blocked":   {args: []string{"scale", "web=1"}, prepare: protect, exit: ExitRefused},
 		"rollback":                {args: []string{"rollback", "web"}},
@@ -97,6 +99,19 @@ func TestOlderAgentGivesTheSameResult(t *testing.T) {
 				t.Errorf("(-with an operation +without):\n%s", diff)
 			}
 		})
+	}
+}
+
+// TestRestoreIgnoresTheOperationOfAnApply runs against an agent that returns operations, but cannot plan those of a restore.
+func TestRestoreIgnoresTheOperationOfAnApply(t *testing.T) {
+	pool := &pb.Pool{Name: "pools/api", Desired: proto.Int32(1), Serving: 1}
+	created := &pb.ApplyResponse_Pool{Pool: &pb.PoolChange{Pool: pool, Created: true}}
+	state := replies{"Apply": &pb.ApplyResponse{Object: created, Operation: change.OperationName("a")}, "GetPool": pool}
+	b := newBench(t)
+	b.serveReplies(state, nil, api.OperationStopped("pools/api", "its first release fails", "deploy a fix"))
+
+	if got := b.run(changeCases(t)["restore"].args...); got.exit != 0 {
+		t.Errorf("exit code %d, want 0\n%s%s", got.exit, got.out, got.err)
 	}
 }
 

@@ -52,6 +52,7 @@ func (f *fake) newApplyChange(reqs []*pb.ApplyRequest, responses []*pb.ApplyResp
 			settings = change.ForSettings(req.GetSettings(), f.settings)
 		} else if stored, err := f.pool(req.GetPool().GetName()); err == nil {
 			asked := change.Request{HasChanges: hasChanges, HasDesired: req.GetPool().Desired != nil, IsDeploy: req.GetDeploy()}
+			asked.IsRestore = req.GetFromBackup() || req.GetAwaitServingOnly()
 			pools = append(pools, change.ForPool(asked, responses[i].GetPool(), f.count(stored))...)
 		}
 	}

@@ -541,7 +541,7 @@ func (f *fake) Apply(stream grpc.BidiStreamingServer[doproxyv1.ApplyRequest, dop
 			_ = sendApplied(stream, answers, "")
 			return refusal(codes.Aborted, "POOL_CHANGED", "it changed meanwhile; nothing was changed", "", "")
 		}
-		answer := &doproxyv1.ApplyResponse{PreviousEtag: etag}
+		answer := &doproxyv1.ApplyResponse{PreviousEtag: etag, SupportsAwaitServingOnly: req.GetValidateOnly() && !f.returnsNoOperations}
 		if settings := req.GetSettings(); settings != nil {
 			answer.Object = &doproxyv1.ApplyResponse_Settings{Settings: f.applySettings(settings, reqs[0].GetValidateOnly())}
 		} else {

@@ -200,7 +200,7 @@ func applyFile(s *session.Session, opts *applyOptions) error {
 			done.etags = nil // they depend on the cluster's hash key, which was restored
 		}
 		opts.origin.takeOver.deferSettings(reqs)
-		if done, err = applyPreviewed(s, reqs, done.etags, opts); err != nil {
+		if done, err = applyPreviewed(s, reqs, done, opts); err != nil {
 			return withLine(s, doc, err)
 		}
 	}
@@ -263,9 +263,12 @@ func preview(s *session.Session, reqs []*doproxyv1.ApplyRequest, opts *applyOpti
 }
 
 // applyPreviewed applies the requests, conditional on any previewed etags, and waits unless --no-wait is set.
-func applyPreviewed(s *session.Session, reqs []*doproxyv1.ApplyRequest, etags map[string]string, opts *applyOptions) (applyResult, error) {
+func applyPreviewed(s *session.Session, reqs []*doproxyv1.ApplyRequest, previewed applyResult, opts *applyOptions) (applyResult, error) {
+	isUnmarked := func(req *doproxyv1.ApplyRequest) bool { return req.GetPool() != nil && !req.GetFromBackup() }
+	servingOnly := s.Op == "restore" && (opts.origin.takeOver != nil || slices.ContainsFunc(reqs, isUnmarked))
 	for _, req := range reqs {
-		req.Etag = etags[objectName(req)]
+		req.Etag = previewed.etags[objectName(req)]
+		req.AwaitServingOnly = servingOnly && previewed.supportsServingOnly && req.GetPool() != nil
 		if err := checkBackupKey(s, req.GetSettings().GetBackups(), opts.yes); err != nil {
 			return applyResult{}, err
 		}
@@ -274,8 +277,7 @@ func applyPreviewed(s *session.Session, reqs []*doproxyv1.ApplyRequest, etags ma
 	if err == nil {
 		err = restoreWithdrawals(s, opts.recoveryData)
 	}
-	isUnmarked := func(req *doproxyv1.ApplyRequest) bool { return req.GetPool() != nil && !req.GetFromBackup() }
-	if s.Op == "restore" && slices.ContainsFunc(reqs, isUnmarked) { // the server has planned the waits of an apply
+	if servingOnly && !previewed.supportsServingOnly { // an older agent has planned the waits of an apply
 		done.operation = ""
 	}
 	done.print(s, err == nil && opts.wait())
@@ -341,6 +343,8 @@ type applyResult struct {
 	isDryRun bool
 	// operation is empty after a dry run, and with an older agent.
 	operation string
+	// supportsServingOnly is set by the dry run of an agent that knows ApplyRequest.await_serving_only.
+	supportsServingOnly bool
 	// evidence is filled in by the wait, which has a copy of the result. It is nil if nothing was sent.
 	evidence *[]*doproxyv1.Evidence
 }
@@ -393,6 +397,7 @@ func applyAll(s *session.Session, reqs []*doproxyv1.ApplyRequest, validate bool)
 		}
 		done.etags[name] = answer.GetPreviousEtag()
 		done.operation = cmp.Or(done.operation, answer.GetOperation())
+		done.supportsServingOnly = answer.GetSupportsAwaitServingOnly()
 		if res := answer.GetSettings(); res != nil {
 			done.settings, done.requested = res, req.GetSettings()
 			continue

@@ -10,6 +10,7 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/client"
 	"github.com/doproxy/doproxy/ingress"
+	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/progress"
 	"github.com/doproxy/doproxy/internal/cli/session"
@@ -22,7 +23,7 @@ import (
 // locateTime is how long the leader has to find out where a reserved IP is. The wait for the settings then explains why it has not.
 const locateTime = time.Minute
 
-// takeOver has the steps of `restore --take-over`, in their order. On nil they do nothing. Each may be repeated.
+// takeOver has the steps of `restore --take-over`, in their order. On nil they take nothing over. Each may be repeated.
 type takeOver struct {
 	wanted      *doproxyv1.Settings // of the backup
 	folder      string              // its backups.url, which wanted lacks if the cluster has a folder already
@@ -52,20 +53,36 @@ func (t *takeOver) deferSettings(reqs []*doproxyv1.ApplyRequest) {
 	t.isDeferred = true
 }
 
-// applySettings checks that the restored pools serve, applies the deferred settings and adds them to done.
-func (t *takeOver) applySettings(s *session.Session, done *applyResult) error {
+// showSettings continues a change after the steps of its pools. It checks that these serve, and only then applies the deferred settings.
+// On nil it shows the remaining steps.
+func (t *takeOver) showSettings(s *session.Session, c *progress.Change, done applyResult) error {
 	if t == nil {
-		return nil
+		return showSettings(c, done)
 	}
-	if err := t.checkReady(s, done.pools); err != nil || !t.isDeferred {
+	if err := t.checkReady(s, done.pools); err != nil {
 		return err
 	}
+	if !t.isDeferred {
+		return t.awaitSettings(s, c, done)
+	}
 
+	operation, err := t.applySettings(s, &done)
+	if err != nil {
+		return err
+	}
+	if done.operation == "" { // the agent is too old for AwaitAgain
+		operation = ""
+	}
+	return progress.FollowChange(s, operation, 0, func(rest *progress.Change) error { return t.awaitSettings(s, rest, done) })
+}
+
+// applySettings applies the deferred settings, adds them to done, and returns their operation.
+func (t *takeOver) applySettings(s *session.Session, done *applyResult) (operation string, err error) {
 	reqs := applyRequests(&session.Document{Settings: t.wanted})
 	reqs[0].Etag = done.settings.GetSettings().GetEtag()
 	rest, err := applyAll(s, reqs, false)
 	if err != nil {
-		return err
+		return "", err
 	}
 	if rest.hasChanges() {
 		rest.print(s, true)
@@ -74,14 +91,28 @@ func (t *takeOver) applySettings(s *session.Session, done *applyResult) error {
 	done.requested = t.wanted
 	done.settings.Settings = rest.settings.GetSettings()
 	done.settings.Changes = append(done.settings.Changes, rest.settings.GetChanges()...)
+	return rest.operation, nil
+}
+
+// awaitSettings shows the steps of the settings, and moves the reserved IPs before that of ingress. It ignores stored results, because
+// the server does not wait for that move.
+func (t *takeOver) awaitSettings(s *session.Session, c *progress.Change, done applyResult) error {
+	c.Plan(change.ForSettings(done.requested, done.settings.GetSettings()))
+	for c.Next() != nil {
+		if c.Next().GetSubject() == change.Ingress {
+			if err := t.moveAddresses(s); err != nil {
+				return err
+			}
+		}
+		if _, err := c.AwaitAgain(); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
 // moveAddresses takes the reserved IPs that a droplet outside the cluster holds. The leader takes unassigned ones automatically.
 func (t *takeOver) moveAddresses(s *session.Session) error {
-	if t == nil {
-		return nil
-	}
 	for _, address := range t.wanted.GetIngress().GetReservedIps() {
 		deadline := s.Options.Now().Add(locateTime)
 		now, err := pollStatus(s, func(now *doproxyv1.GetStatusResponse) bool {

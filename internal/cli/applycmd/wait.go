@@ -27,9 +27,6 @@ func awaitApplied(s *session.Session, done applyResult) error {
 // awaitFile follows the operation of a file, which ends when the cluster serves its pools and settings.
 func awaitFile(s *session.Session, done applyResult, opts *applyOptions) error {
 	verb, takeOver := s.Op, opts.origin.takeOver
-	if takeOver != nil { // it makes further changes between the steps
-		done.operation = ""
-	}
 	sites := sitesToCheck(s, done) // before showPools, which reads the pools again without the warnings of this change
 	return progress.FollowChange(s, done.operation, len(done.pools), func(c *progress.Change) error {
 		if err := showPools(s, c, done); err != nil || opts.poolsOnly {
@@ -39,7 +36,7 @@ func awaitFile(s *session.Session, done applyResult, opts *applyOptions) error {
 		if err := opts.guard.verify(s, done); err != nil {
 			return err
 		}
-		if err := showSettings(s, c, done, takeOver); err != nil {
+		if err := takeOver.showSettings(s, c, done); err != nil {
 			return err
 		}
 		if err := awaitWithdrawal(s, opts.origin.withdrawn); err != nil {
@@ -92,17 +89,9 @@ func takesRequests(p *doproxyv1.Pool) bool {
 }
 
 // showSettings shows the steps that follow those of the pools.
-func showSettings(s *session.Session, c *progress.Change, done applyResult, t *takeOver) error {
-	if err := t.applySettings(s, &done); err != nil {
-		return err
-	}
+func showSettings(c *progress.Change, done applyResult) error {
 	c.Plan(change.ForSettings(done.requested, done.settings.GetSettings()))
 	for c.Next() != nil {
-		if c.Next().GetSubject() == change.Ingress {
-			if err := t.moveAddresses(s); err != nil {
-				return err
-			}
-		}
 		if _, err := c.Await(); err != nil {
 			return err
 		}

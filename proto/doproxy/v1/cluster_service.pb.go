@@ -1853,8 +1853,12 @@ type ApplyRequest struct {
 	// The pool's manual_maintenance in a backup. It begins again, unless the pool is in manual
 	// maintenance or has left it since. Requires the ADMIN role.
 	RestoredMaintenance *ManualMaintenance `protobuf:"bytes,25,opt,name=restored_maintenance,json=restoredMaintenance,proto3" json:"restored_maintenance,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// The operation waits only until the pool serves, as a restore needs. It judges neither a first
+	// release, nor declared checks, nor the requests after a backend change, and it accepts adopted
+	// droplets that run another release. What is stored does not depend on this field.
+	AwaitServingOnly bool `protobuf:"varint,26,opt,name=await_serving_only,json=awaitServingOnly,proto3" json:"await_serving_only,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ApplyRequest) Reset() {
@@ -1982,6 +1986,13 @@ func (x *ApplyRequest) GetRestoredMaintenance() *ManualMaintenance {
 	return nil
 }
 
+func (x *ApplyRequest) GetAwaitServingOnly() bool {
+	if x != nil {
+		return x.AwaitServingOnly
+	}
+	return false
+}
+
 type isApplyRequest_Object interface {
 	isApplyRequest_Object()
 }
@@ -2016,9 +2027,12 @@ type ApplyResponse struct {
 	PreviousEtag string `protobuf:"bytes,3,opt,name=previous_etag,json=previousEtag,proto3" json:"previous_etag,omitempty"`
 	// The operation to watch, which covers the whole call and is the same in every response. Empty
 	// for a dry run.
-	Operation     string `protobuf:"bytes,4,opt,name=operation,proto3" json:"operation,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Operation string `protobuf:"bytes,4,opt,name=operation,proto3" json:"operation,omitempty"`
+	// Set in a dry run by agents that support ApplyRequest.await_serving_only, and the operation
+	// names that end with ".again".
+	SupportsAwaitServingOnly bool `protobuf:"varint,5,opt,name=supports_await_serving_only,json=supportsAwaitServingOnly,proto3" json:"supports_await_serving_only,omitempty"`
+	unknownFields            protoimpl.UnknownFields
+	sizeCache                protoimpl.SizeCache
 }
 
 func (x *ApplyResponse) Reset() {
@@ -2088,6 +2102,13 @@ func (x *ApplyResponse) GetOperation() string {
 		return x.Operation
 	}
 	return ""
+}
+
+func (x *ApplyResponse) GetSupportsAwaitServingOnly() bool {
+	if x != nil {
+		return x.SupportsAwaitServingOnly
+	}
+	return false
 }
 
 type isApplyResponse_Object interface {
@@ -3690,7 +3711,7 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\x06filter\x18\x03 \x01(\v2\x17.doproxy.v1.EventFilterB\x03\xe0A\x01R\x06filter\"X\n" +
 	"\x13WatchEventsResponse\x12)\n" +
 	"\x06events\x18\x01 \x03(\v2\x11.doproxy.v1.EventR\x06events\x12\x16\n" +
-	"\x06missed\x18\x02 \x01(\x03R\x06missed\"\x94\x04\n" +
+	"\x06missed\x18\x02 \x01(\x03R\x06missed\"\xc7\x04\n" +
 	"\fApplyRequest\x12&\n" +
 	"\x04pool\x18\x01 \x01(\v2\x10.doproxy.v1.PoolH\x00R\x04pool\x122\n" +
 	"\bsettings\x18\x02 \x01(\v2\x14.doproxy.v1.SettingsH\x00R\bsettings\x12\x17\n" +
@@ -3707,13 +3728,15 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\x12delete_dns_records\x18\x17 \x01(\bB\x03\xe0A\x01R\x10deleteDnsRecords\x12\"\n" +
 	"\n" +
 	"request_id\x18\x18 \x01(\tB\x03\xe0A\x01R\trequestId\x12U\n" +
-	"\x14restored_maintenance\x18\x19 \x01(\v2\x1d.doproxy.v1.ManualMaintenanceB\x03\xe0A\x01R\x13restoredMaintenanceB\b\n" +
-	"\x06object\"\xc4\x01\n" +
+	"\x14restored_maintenance\x18\x19 \x01(\v2\x1d.doproxy.v1.ManualMaintenanceB\x03\xe0A\x01R\x13restoredMaintenance\x121\n" +
+	"\x12await_serving_only\x18\x1a \x01(\bB\x03\xe0A\x01R\x10awaitServingOnlyB\b\n" +
+	"\x06object\"\x83\x02\n" +
 	"\rApplyResponse\x12,\n" +
 	"\x04pool\x18\x01 \x01(\v2\x16.doproxy.v1.PoolChangeH\x00R\x04pool\x128\n" +
 	"\bsettings\x18\x02 \x01(\v2\x1a.doproxy.v1.SettingsChangeH\x00R\bsettings\x12#\n" +
 	"\rprevious_etag\x18\x03 \x01(\tR\fpreviousEtag\x12\x1c\n" +
-	"\toperation\x18\x04 \x01(\tR\toperationB\b\n" +
+	"\toperation\x18\x04 \x01(\tR\toperation\x12=\n" +
+	"\x1bsupports_await_serving_only\x18\x05 \x01(\bR\x18supportsAwaitServingOnlyB\b\n" +
 	"\x06object\"\xca\x02\n" +
 	"\n" +
 	"PoolChange\x12$\n" +

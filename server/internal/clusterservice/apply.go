@@ -84,6 +84,9 @@ func (s *Service) previewApply(stream grpc.BidiStreamingServer[pb.ApplyRequest, 
 		forecast.AddConditions(response.GetPool().GetForecast(), all.pools[i].Name, foreseen)
 	}
 	addOrders(all.responses, st, all.pools)
+	for _, response := range all.responses {
+		response.SupportsAwaitServingOnly = true
+	}
 	return sendAll(stream, all.responses)
 }
 

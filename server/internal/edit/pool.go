@@ -42,6 +42,8 @@ type PoolRequest struct {
 	// ETag must match the pool's, unless it is empty. With OrSame, a mismatch is allowed if the request changes nothing.
 	ETag   string
 	OrSame bool
+	// AwaitsServingOnly affects only the steps of the operation.
+	AwaitsServingOnly bool
 	// AtOnce applies a backend change to all nodes without staging it.
 	AtOnce bool
 	// Result is set by PlanPool.
@@ -73,6 +75,7 @@ func FromApply(v *api.Violations, req *pb.ApplyRequest, lookups releaser.Lookups
 	w.OrSame = true
 	w.IsInitial = true
 	w.AtOnce = req.GetAtOnce()
+	w.AwaitsServingOnly = req.GetAwaitServingOnly()
 	return w
 }
 

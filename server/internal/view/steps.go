@@ -20,10 +20,15 @@ func (b *Builder) PoolSteps(after *inventory.State, asked change.Request, res *p
 		return []change.Step{{Kind: change.Apply, Pool: name}}
 	}
 	steps := change.ForPool(asked, res, b.FullPool(after, p, false))
+	isWatched := b.recordBackendChange(after, res)
+	if asked.AwaitsServingOnly {
+		return steps
+	}
+
 	steps = withSkippedImports(steps, after, p)
 	steps = withFirstRelease(steps, p, asked, res)
 	steps = withCheckRun(steps, after, p, asked, res)
-	if b.recordBackendChange(after, res) {
+	if isWatched {
 		for i := range steps {
 			steps[i].WatchesRequests = steps[i].Kind == change.Apply
 		}
