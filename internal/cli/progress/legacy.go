@@ -8,7 +8,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -22,26 +21,6 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/session"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
-
-// Source opens a stream of progress: WatchOperation, or a substitute for nodes without OperationService.
-type Source = client.Opener[doproxyv1.WatchOperationRequest, doproxyv1.Operation]
-
-// operationStream adapts next to a stream. If next returns both a state and an error, the state is delivered first.
-type operationStream struct {
-	grpc.ClientStream
-	next func() (*doproxyv1.Operation, error)
-	end  error
-}
-
-func (s *operationStream) Recv() (m *doproxyv1.Operation, err error) {
-	if s.end != nil {
-		return nil, s.end
-	}
-	if m, err = s.next(); m != nil {
-		s.end, err = err, nil
-	}
-	return m, err
-}
 
 // FromRequest returns a Source that repeats an idempotent streaming request.
 func FromRequest[Req, Res any](s *session.Session, open client.Opener[Req, Res], req *Req) Source {
@@ -69,65 +48,57 @@ func FromRequest[Req, Res any](s *session.Session, open client.Opener[Req, Res],
 	}
 }
 
-// poll returns a Source that calls look every second.
-func poll(look func(context.Context) (*doproxyv1.Operation, error)) Source {
-	return func(ctx context.Context, _ *doproxyv1.WatchOperationRequest, _ ...grpc.CallOption) (
-		grpc.ServerStreamingClient[doproxyv1.Operation], error,
-	) {
-		pause := time.Duration(0)
-		return &operationStream{next: func() (*doproxyv1.Operation, error) {
-			select {
-			case <-ctx.Done():
-				return nil, ctx.Err()
-			case <-time.After(pause):
-				pause = time.Second
-				return look(ctx)
-			}
-		}}, nil
-	}
-}
-
-// loadTimeout is how long HAProxy may take to load a change, including queued ones.
-const loadTimeout = 30 * time.Second
-
 // PollPool returns a Source that polls a pool until it reaches its desired state. kind is the operation's kind.
 func PollPool(s *session.Session, name, kind string) Source {
-	var loading time.Time // when only HAProxy updates remained
+	backend := change.PoolWait{Kind: change.Backend}
 	return poll(func(ctx context.Context) (*doproxyv1.Operation, error) {
 		p, err := s.GetPool(ctx, &doproxyv1.GetPoolRequest{Name: name})
 		if err != nil {
 			return nil, err
 		}
-		m := &doproxyv1.Operation{Target: name, Title: "Changing " + output.PoolID(name), Conditions: p.GetConditions(),
-			Message: fmt.Sprintf("serving %d/%d, starting %d, leaving %d", p.GetServing(), p.GetDesired(), p.GetStarting(), p.GetLeaving())}
-		all := p.GetServing() + p.GetStarting() + p.GetLeaving()
-		isDone := p.GetServing() == p.GetDesired() && all == p.GetDesired()
-		isRegionOut := slices.ContainsFunc(p.GetConditions(), func(c *doproxyv1.Condition) bool {
-			return c.GetType() == string(fleet.EventRegionOutage) || c.GetType() == string(fleet.EventRegionBack)
-		})
-		if p.GetActiveRollout() != nil || p.GetRebalanceTime() != nil || isRegionOut { // extra droplets are expected
-			isDone = p.GetServing() >= p.GetDesired() && (kind != api.OperationRebalance || p.GetRebalanceTime() == nil)
+
+		isSized := hasReachedSize(p, kind)
+		isReverted := p.GetStagedBackend().GetRevertTime() != nil
+		if kind == api.OperationApply && (isSized || isReverted) {
+			return backend.Progress(p, s.Options.Now())
 		}
-		isApply := kind == api.OperationApply
-		staged, behind := p.GetStagedBackend(), p.GetLaggingNodes()
-		switch {
-		case isApply && staged.GetRevertTime() != nil:
-			return m, api.BackendReverted(name, staged.GetReason())
-		case isDone && isApply && (staged != nil || len(behind) > 0):
-			m.Message = "the change has not reached every HAProxy yet"
-			if staged != nil || loading.IsZero() { // the timeout starts after staging
-				loading = s.Options.Now()
-			}
-			return m, api.ChangeRefused(name, behind, &doproxyv1.Progress{Done: true}, s.Options.Now().Sub(loading) >= loadTimeout)
-		case isDone:
-			m.State, m.Message = doproxyv1.Operation_STATE_SUCCEEDED, ""
-		case all > p.GetDesired() && all == p.GetProtected():
-			return m, api.SurplusProtected(name, p.GetDesired(), all)
-		case p.GetServing() < p.GetDesired():
-			return m, api.CreatesBlocked(p)
+
+		m := &doproxyv1.Operation{Target: name, Title: "Changing " + output.PoolID(name), Conditions: p.GetConditions()}
+		if isSized {
+			m.State = doproxyv1.Operation_STATE_SUCCEEDED
+			return m, nil
 		}
-		return m, nil
+		m.Message = fmt.Sprintf("serving %d/%d, starting %d, leaving %d", p.GetServing(), p.GetDesired(), p.GetStarting(), p.GetLeaving())
+		return m, sizeBlocked(p)
 	})
+}
+
+// hasReachedSize reports whether a pool has the droplets that an operation of a kind waits for.
+func hasReachedSize(p *doproxyv1.Pool, kind string) bool {
+	isRebalancing := p.GetRebalanceTime() != nil
+	if isRebalancing && kind == api.OperationRebalance {
+		return false
+	}
+
+	isRegionOut := slices.ContainsFunc(p.GetConditions(), func(c *doproxyv1.Condition) bool {
+		return c.GetType() == string(fleet.EventRegionOutage) || c.GetType() == string(fleet.EventRegionBack)
+	})
+	if p.GetActiveRollout() != nil || isRebalancing || isRegionOut { // extra droplets are expected
+		return p.GetServing() >= p.GetDesired()
+	}
+	return p.GetServing() == p.GetDesired() && p.GetStarting()+p.GetLeaving() == 0
+}
+
+// sizeBlocked returns an error if a pool cannot reach its desired size without an operator.
+func sizeBlocked(p *doproxyv1.Pool) error {
+	all := p.GetServing() + p.GetStarting() + p.GetLeaving()
+	switch {
+	case all > p.GetDesired() && all == p.GetProtected():
+		return api.SurplusProtected(p.GetName(), p.GetDesired(), all)
+	case p.GetServing() < p.GetDesired():
+		return api.CreatesBlocked(p)
+	}
+	return nil
 }
 
 // PollFailover returns a Source that polls a reserved IP until it has moved. Repeating the request instead could move it twice.
