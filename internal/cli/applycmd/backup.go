@@ -174,34 +174,3 @@ func showBackup(
 	}
 	return err
 }
-
-func restoreCommand(c *session.CLI) *cobra.Command {
-	opts := applyOptions{question: "Restore", noTerminalFix: "add --yes", ask: true}
-	cmd := &cobra.Command{
-		Use: "restore [FILE]", GroupID: command.GroupPools,
-		Short: "Restore pools and settings from a backup",
-		Long: `Show what a backup would change, ask for confirmation, and restore its pools and settings,
-including desired sizes. If any of them changes during the prompt, nothing is restored.
-Pools that are not in the file are left unchanged. The command waits until the restored
-pools are ready; Ctrl-C stops waiting but does not cancel the restore.
-
-A backup with --secrets also has the ACME account and the TLS certificates of ingress.https.
-These are restored first; newer certificates are kept. API tokens, client certificates
-and droplet protection are restored only once, after all load balancers were lost.
-
-If the backup is from another cluster that still responds, that cluster keeps its DNS names,
-reserved IPs, notifications and backup folder. Use --copy to be sure of that in a drill.
-A copy runs no release commands. With --take-over, this cluster takes those items once its
-pools serve, and lists what is left to do in the other one.
-
-With --recovery-key, FILE is the URL of an automatic backup, or of their folder for the
-newest. The bucket's access key is read from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.`,
-		Example: "  doproxy restore -f doproxy-backup.yml --dry-run\n  doproxy restore -f doproxy-backup.yml",
-	}
-	opts.flags(cmd)
-	opts.origin.flags(cmd)
-	recoveryKeyFlag(cmd, &opts.recoveryKey)
-	command.YesFlag(cmd, &opts.yes)
-	cmd.RunE = c.Run(func(s *session.Session, _ []string) error { return applyFile(s, &opts) })
-	return cmd
-}

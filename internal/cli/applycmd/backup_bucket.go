@@ -99,8 +99,8 @@ func backupGetCommand(c *session.CLI) *cobra.Command {
 }
 
 // readBackup is readDocument for restore, whose file may be in a bucket.
-func readBackup(s *session.Session, opts *applyOptions) (*session.Document, error) {
-	if s.Op != "restore" || !bucket.IsSealed(opts.file) {
+func readBackup(s *session.Session, opts *restoreOptions) (*session.Document, error) {
+	if !bucket.IsSealed(opts.file) {
 		return readDocument(s, opts.file)
 	}
 	url, content, err := workstation(s).Fetch(s.Ctx, opts.file, opts.recoveryKey)

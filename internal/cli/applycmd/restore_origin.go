@@ -34,7 +34,7 @@ const drillFix = "to rehearse a restore, select a second cluster with --context 
 
 // checkOrigin warns about a backup from another cluster, and takes out of it what a copy must leave to the original. In a terminal it
 // also requires confirmation.
-func checkOrigin(s *session.Session, doc *session.Document, opts *applyOptions) error {
+func checkOrigin(s *session.Session, doc *session.Document, opts *fileOptions) error {
 	origin, from := &opts.origin, cmp.Or(doc.Backup, new(config.Backup))
 	if from.UID == "" && !origin.isCopy && !origin.takesOver {
 		return nil

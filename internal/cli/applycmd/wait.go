@@ -24,29 +24,6 @@ func awaitApplied(s *session.Session, done applyResult) error {
 	return progress.FollowChange(s, done.operation, len(done.pools), func(c *progress.Change) error { return showPools(s, c, done) })
 }
 
-// awaitFile follows the operation of a file, which ends when the cluster serves its pools and settings.
-func awaitFile(s *session.Session, done applyResult, opts *applyOptions) error {
-	verb, takeOver := s.Op, opts.origin.takeOver
-	sites := sitesToCheck(s, done) // before showPools, which reads the pools again without the warnings of this change
-	return progress.FollowChange(s, done.operation, len(done.pools), func(c *progress.Change) error {
-		if err := showPools(s, c, done); err != nil || opts.poolsOnly {
-			return err
-		}
-		s.Op = verb
-		if err := opts.guard.verify(s, done); err != nil {
-			return err
-		}
-		if err := takeOver.showSettings(s, c, done); err != nil {
-			return err
-		}
-		if err := awaitWithdrawal(s, opts.origin.withdrawn); err != nil {
-			return err
-		}
-		warnOfFailingSites(s, sites)
-		return takeOver.finish(s)
-	})
-}
-
 // sitesToCheck returns the new pools, whose first release has no other to be compared with. A script checks only those that affect the
 // clients of an existing site.
 func sitesToCheck(s *session.Session, done applyResult) (sites []*doproxyv1.PoolChange) {
@@ -64,8 +41,7 @@ func warnOfFailingSites(s *session.Session, sites []*doproxyv1.PoolChange) {
 	for _, res := range sites {
 		created = append(created, res.GetPool())
 	}
-	isRestore := s.Op == "restore" // the address may still be another cluster's
-	if len(created) == 0 || isRestore {
+	if len(created) == 0 {
 		return
 	}
 
@@ -99,10 +75,20 @@ func showSettings(c *progress.Change, done applyResult) error {
 	return nil
 }
 
+// showFilePools is showPools for a command that continues afterwards, and whose later errors are not about the last pool.
+func showFilePools(s *session.Session, c *progress.Change, done applyResult) error {
+	verb := s.Op
+	if err := showPools(s, c, done); err != nil {
+		return err
+	}
+	s.Op = verb
+	return nil
+}
+
 // showPools shows the steps of each pool, and updates the pools in done.
 func showPools(s *session.Session, c *progress.Change, done applyResult) error {
 	verb, summaries := s.Op, newSummaries(s, done)
-	asked := change.Request{HasChanges: done.hasChanges(), IsDeploy: done.isDeploy, IsRestore: verb == "restore"}
+	asked := change.Request{HasChanges: done.hasChanges(), IsDeploy: done.isDeploy, IsRestore: done.isRestore}
 	for _, res := range done.pools { // before the first wait, during which others may change them
 		asked.HasDesired = done.hasDesired[res.GetPool().GetName()]
 		if err := c.PlanPool(asked, res); err != nil {
