@@ -60,4 +60,15 @@ func followOnOlderCluster(t *testing.T, c *cluster) {
 		follow("Success: "+address+" is on "+c.Nodes[i].Name+".", "failover", address, "--to", c.Nodes[i].Name)
 	}
 	follow("", "failover", address)
+
+	follow("Success: web has 2 droplets, all serving.", "restore", "--yes", "-f",
+		c.file("backup.yml", strings.Replace(c.ok(0, "backup"), "desired: 1", "desired: 2", 1)))
+
+	scale := []string{"scale", "web=1", "--request-id", "s1"}
+	c.ok(0, "droplet", "protect", "web-4", "web-5")
+	if r := <-c.background(0, scale...); r.code != 4 {
+		t.Errorf("doproxy scale with protected droplets: got %+v, want the exit code 4", r)
+	}
+	c.ok(0, "droplet", "unprotect", "web-5")
+	follow("Success: web has 1 droplet, which is serving.", scale...)
 }
