@@ -18,8 +18,10 @@ const handoverLimit = time.Minute
 // networks models load balancers that lose a part of their networks. w.mu guards its fields.
 type networks struct {
 	w *world
-	// noInternet and closed are when nodes lack the public network, and are closed to some or all peers.
-	noInternet, closed periods[*agenttest.Node]
+	// noInternet is when nodes lack the public network.
+	noInternet periods[*agenttest.Node]
+	// seenDrains has the IDs of the events of drained nodes.
+	seenDrains map[string]bool
 	// troubled is when each node last had a fault that may move its traffic.
 	troubled map[string]time.Time
 	// assigned is when the reserved IP last got a holder, and replaceable since when a leader without the API could have handed over.
@@ -30,7 +32,7 @@ type networks struct {
 
 func startNetworks(w *world, _ *rand.Rand) hooks {
 	n := &networks{
-		w: w, noInternet: periods[*agenttest.Node]{}, closed: periods[*agenttest.Node]{},
+		w: w, noInternet: periods[*agenttest.Node]{}, seenDrains: map[string]bool{},
 		troubled: map[string]time.Time{}, replaceable: time.Now(),
 	}
 	return hooks{
@@ -114,11 +116,11 @@ func (n *networks) cutAPI(w *world) (string, func()) {
 // cutDirection affects only probes. The store is a model, which the nodes do not reach through each other.
 func (n *networks) cutDirection(w *world) (string, func()) {
 	from, to, d := w.anyNode(), n.victim(), 20*time.Second+w.span()
-	if from == to || n.isAny(n.closed) {
+	if from == to || n.isAny(w.closed) {
 		return "", nil
 	}
 	return fmt.Sprintf("%s cannot connect to %s for %s", from.Name, to.Name, d), func() {
-		n.during(n.closed, to, d, func(isCut bool) { from.CutDirection(to, isCut) })
+		n.during(w.closed, to, d, func(isCut bool) { from.CutDirection(to, isCut) })
 	}
 }
 
@@ -143,12 +145,12 @@ func (n *networks) tightenFirewalls(w *world) (string, func()) {
 		nodes = []*agenttest.Node{n.victim()}
 		which = nodes[0].Name
 	}
-	if n.isAny(n.closed) {
+	if n.isAny(w.closed) {
 		return "", nil
 	}
 	return fmt.Sprintf("a firewall closes %s to peers for %s", which, d), func() {
 		for _, node := range nodes {
-			n.during(n.closed, node, d, node.SetFirewalled)
+			n.during(w.closed, node, d, node.SetFirewalled)
 		}
 	}
 }
@@ -160,7 +162,7 @@ func hadLately(faults periods[*agenttest.Node], node *agenttest.Node) bool {
 
 // mayLookCutOff reports whether the rules may find a node cut off from the internet. w.mu is held.
 func (n *networks) mayLookCutOff(node *agenttest.Node) bool {
-	return hadLately(n.noInternet, node) || hadLately(n.w.noAPI, node) && hadLately(n.closed, node)
+	return hadLately(n.noInternet, node) || hadLately(n.w.noAPI, node) && hadLately(n.w.closed, node)
 }
 
 // isTroubled reports whether a node has a fault that may move its traffic. w.mu is held.
@@ -179,19 +181,23 @@ func (n *networks) isTroubled(state *inventory.State, node *agenttest.Node) bool
 	return isOut || hasBadHAProxy || mayLackCertificates || node == w.outage.node || n.mayLookCutOff(node)
 }
 
-// wasJustDrained finds the drain of a restart that is so quick that it falls between two checks.
-func wasJustDrained(state *inventory.State, node *agenttest.Node) bool {
-	return slices.ContainsFunc(state.Events, func(e inventory.Event) bool {
-		isOwnDrain := e.Type == inventory.EventNodeDrained && e.Node == node.Name
-		return isOwnDrain && time.Since(e.Time).Abs() < time.Second
-	})
+// observeDrains marks the nodes that were drained since the last check, because a restart may be so quick that it falls between two. It
+// does not go by the events' times, which are those of a leader's clock.
+func (n *networks) observeDrains(state *inventory.State) {
+	for _, e := range state.Events {
+		if e.Type == inventory.EventNodeDrained && !n.seenDrains[e.ID] {
+			n.seenDrains[e.ID] = true
+			n.troubled[e.Node] = time.Now()
+		}
+	}
 }
 
 // checkMove: the reserved IP leaves no node that is well. w.mu is held.
 func (n *networks) checkMove(state *inventory.State) {
 	w := n.w
+	n.observeDrains(state)
 	for _, node := range w.CurrentNodes() {
-		if n.isTroubled(state, node) || wasJustDrained(state, node) {
+		if n.isTroubled(state, node) {
 			n.troubled[node.Name] = time.Now()
 		}
 	}

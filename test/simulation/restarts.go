@@ -93,7 +93,7 @@ func (w *world) areNodesCalm() bool {
 		if !n.IsRunning() || !standings[n.Name].MayTake() {
 			return true
 		}
-		hasFault := hadLately(w.away, n) || hadLately(w.noAPI, n)
+		hasFault := hadLately(w.away, n) || hadLately(w.noAPI, n) || hadLately(w.closed, n)
 		return hasFault || w.delays[n] > 0 || !eligibility.IsPublicAddressOpen(state, n.Name)
 	}
 	for l := range w.cuts {

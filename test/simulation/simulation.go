@@ -46,7 +46,7 @@ func Run(t *testing.T, o Options) map[Situation]bool {
 		away: periods[*agenttest.Node]{}, noAPI: periods[*agenttest.Node]{}, refusing: map[*agenttest.Node]time.Time{},
 		delays: map[*agenttest.Node]time.Duration{}, frozen: map[*agenttest.Node]period{}, reached: map[Situation]bool{},
 		sickened: map[int]time.Time{}, foreignDeletes: map[int]time.Time{}, inRotation: map[string]time.Time{},
-		failing: map[int]bool{},
+		failing: map[int]bool{}, closed: periods[*agenttest.Node]{},
 	}
 	options := agenttest.Options{
 		ReservedIP: random.IntN(2) == 0, StoreLatency: time.Duration(100+random.IntN(400)) * time.Microsecond,
@@ -164,6 +164,8 @@ type world struct {
 	cuts periods[link]
 	// noAPI is when a node does not reach DigitalOcean's API.
 	noAPI periods[*agenttest.Node]
+	// closed is when a node is closed to some or all peers.
+	closed periods[*agenttest.Node]
 	// clocks are the nodes whose clocks were set.
 	clocks map[*agenttest.Node]bool
 	// refusing is since when HAProxies refuse changes.
