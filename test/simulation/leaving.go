@@ -40,7 +40,7 @@ func (w *world) checkLeaving(state *inventory.State, p *poolModel) {
 			case !serves || d.Served.IsZero() || now.Sub(since) < steady || !w.isReachedByMost(d.Name):
 			case d.ReasonType == inventory.ReasonRemoved:
 				named = append(named, d)
-			case d.ReasonType == inventory.ReasonSurplus && w.isOfFlawedRelease(d): // it is worth no more than one that is down
+			case w.isExpendable(d): // it is worth no more than one that is down
 			default:
 				fresh = append(fresh, d)
 			}
@@ -70,6 +70,15 @@ func (w *world) checkLeaving(state *inventory.State, p *poolModel) {
 	if len(fresh) > 0 && answering < wanted && now.Sub(w.restored) > rereadTime {
 		w.failf("%s leaves (%s), and %d others answer: %d are wanted", fresh[0].Name, fresh[0].Reason, answering, wanted)
 	}
+}
+
+// isExpendable reports whether a droplet that fails requests may leave without a replacement: as surplus, or because its release was
+// rejected. w.mu is held.
+func (w *world) isExpendable(d *inventory.Droplet) bool {
+	if !w.isOfFlawedRelease(d) {
+		return false
+	}
+	return d.ReasonType == inventory.ReasonSurplus || d.Reason == "removed because its release was rejected"
 }
 
 // dismiss takes in which droplets are rightly out of reach for clients: one that a request named before it ever served, and one that is to

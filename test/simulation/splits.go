@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
@@ -76,6 +77,7 @@ func (s *splits) check(state *inventory.State) {
 	w, now, last := s.w, time.Now(), s.last
 	s.last = state
 	before, after := last.Pools.Get(pool), state.Pools.Get(pool)
+	s.acceptStay(after)
 	if before == nil || after == nil || !before.Shift.IsActive() || after.Shift == nil || !after.Shift.Started.Equal(before.Shift.Started) {
 		clear(s.healthy)
 		return
@@ -93,6 +95,17 @@ func (s *splits) check(state *inventory.State) {
 	if now.Sub(s.healthy[candidate]) > steady {
 		w.failf("the shift to %s continues, although it has had no healthy droplet for %s", candidate, steady)
 		clear(s.healthy)
+	}
+}
+
+// acceptStay counts the step at which a shift has failed as requested, if returning would have been worse for clients. p may be nil.
+func (s *splits) acceptStay(p *inventory.Pool) {
+	if p == nil || p.Shift == nil {
+		return
+	}
+	weight := p.SplitWeights()[splitTarget]
+	if strings.Contains(p.Shift.RollbackReason, "the previous pools fail") && !slices.Contains(s.requested, weight) {
+		s.requested = append(s.requested, weight)
 	}
 }
 
