@@ -25,6 +25,7 @@ import (
 	"github.com/doproxy/doproxy/haproxy/runtime"
 	"github.com/doproxy/doproxy/internal/testutil/freeport"
 	"github.com/doproxy/doproxy/internal/testutil/need"
+	"github.com/doproxy/doproxy/internal/testutil/poll"
 	"github.com/doproxy/doproxy/internal/testutil/rerun"
 )
 
@@ -175,20 +176,7 @@ func (r *rig) eventually(what string, ok func() error) {
 	eventually(r.t, what, ok)
 }
 
-func eventually(t testing.TB, what string, ok func() error) {
-	t.Helper()
-	deadline := time.Now().Add(30 * time.Second)
-	for {
-		err := ok()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("%s: %v", what, err)
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
-}
+var eventually = poll.Pace{Interval: 5 * time.Millisecond, Timeout: 30 * time.Second}.Eventually
 
 // command sends a command to HAProxy as an operator would, on a connection of
 // its own.

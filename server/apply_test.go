@@ -270,7 +270,7 @@ func TestApplyOfADefault(t *testing.T) {
 	p.Max++
 	c.apply(p) // events are in order: when this one is there, all before it are
 	var messages []string
-	eventually(t, func() bool {
+	eventually(t, "the last event is listed", func() bool {
 		messages = nil
 		for _, e := range must(n.cluster.GetStatus(t.Context(), &pb.GetStatusRequest{})).Events {
 			messages = append(messages, e.Message)

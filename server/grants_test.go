@@ -114,7 +114,7 @@ func TestNodeCertificateCoversIngress(t *testing.T) {
 	must(s.applyAll(t, &pb.ApplyRequest{Object: &pb.ApplyRequest_Settings{Settings: &pb.Settings{Ingress: &pb.Ingress{
 		ReservedIps: []string{"203.0.113.9"}, Dns: []*pb.DnsName{{Domain: "example.com", Name: "lb"}},
 	}}}}))
-	eventually(t, func() bool {
+	eventually(t, "the certificate covers the new names", func() bool {
 		leaf := must(authority.OpenNodeCertificate(s.file)).TLS().Leaf
 		return leaf.VerifyHostname("203.0.113.9") == nil && leaf.VerifyHostname("lb.example.com") == nil
 	})

@@ -24,7 +24,7 @@ func TestMaintenanceWithOlderAgent(t *testing.T) {
 	}
 
 	c.report(&inventory.Node{Name: "lb2", HAProxy: "running", Version: "0.9", Applied: 7, ServersApplied: 7})
-	eventually(t, func() bool { return n.mirror.State().Nodes.Get("lb2") != nil })
+	eventually(t, "the mirror has lb2", func() bool { return n.mirror.State().Nodes.Get("lb2") != nil })
 	wantProblem(t, set(true), codes.FailedPrecondition, api.ReasonVersionSkew)
 	if err := set(false); err != nil {
 		t.Fatalf("ending it: got %v, want no error", err)

@@ -575,11 +575,11 @@ func TestPoolNamesWhatNodesRefuse(t *testing.T) {
 		return fmt.Sprint(must(c.nodes[0].pools.GetPool(t.Context(), &pb.GetPoolRequest{Name: "pools/web"})).GetConditions())
 	}
 	const want = "node lb1: another program is listening on *:5432"
-	eventually(t, func() bool { return strings.Contains(conditions(), want) })
+	eventually(t, "the condition is reported", func() bool { return strings.Contains(conditions(), want) })
 	c.report(&inventory.Node{
 		Name: "lb1", HAProxy: "running", Error: "another", Servers: map[string]inventory.ServerState{d.Name: {Health: inventory.Down}},
 	})
-	eventually(t, func() bool { return !strings.Contains(conditions(), "node lb1") })
+	eventually(t, "the condition ends", func() bool { return !strings.Contains(conditions(), "node lb1") })
 }
 
 // putOrdinals puts on record what is left of as many deleted pools.

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/testutil/poll"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server"
@@ -46,17 +47,12 @@ func (s *secured) age(t *testing.T, c *cluster, name string) {
 	var txn inventory.Txn
 	txn.Add(inventory.Put(keys, &record))
 	c.commit(txn)
-	eventually(t, func() bool { return s.mirror.State().Certificates.Get(record.Serial).Created.Equal(record.Created) })
+	eventually(t, "the mirror has the record", func() bool {
+		return s.mirror.State().Certificates.Get(record.Serial).Created.Equal(record.Created)
+	})
 }
 
-func eventually(t *testing.T, isSo func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !isSo(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("it does not come about")
-		}
-	}
-}
+var eventually = poll.Pace{Interval: time.Millisecond, Timeout: time.Minute}.Until
 
 func (h *holder) renew(t *testing.T) (*holder, error) {
 	t.Helper()
@@ -183,7 +179,7 @@ func TestManyCertificates(t *testing.T) {
 		}
 		c.commit(txn)
 	}
-	eventually(t, func() bool { return s.mirror.State().Certificates.Len() == many+1 })
+	eventually(t, "the mirror has all certificates", func() bool { return s.mirror.State().Certificates.Len() == many+1 })
 	_, request := newKey()
 	_, err := s.access.IssueCertificate(t.Context(), &pb.IssueCertificateRequest{
 		Certificate: &pb.Certificate{Subject: "alice", Role: pb.Role_ROLE_VIEWER}, Request: request,

@@ -21,7 +21,7 @@ func TestVersionSkew(t *testing.T) {
 	c.apply(webPool())
 	older := &inventory.Node{Name: "lb2", HAProxy: "running", Version: "0.9", Applied: 7, ServersApplied: 7}
 	c.report(older)
-	eventually(t, func() bool { return n.mirror.State().Nodes.Get("lb2") != nil })
+	eventually(t, "the mirror has lb2", func() bool { return n.mirror.State().Nodes.Get("lb2") != nil })
 	next := webPool()
 	next.Backend = &pb.Backend{SlowStart: durationpb.New(time.Second)}
 	for _, isDry := range []bool{true, false} {
@@ -36,10 +36,10 @@ func TestVersionSkew(t *testing.T) {
 
 	older.Features = inventory.KnownFeatures()
 	c.report(older)
-	eventually(t, func() bool { _, err := n.applyAll(t, wants(next)...); return err == nil })
+	eventually(t, "the change is accepted", func() bool { _, err := n.applyAll(t, wants(next)...); return err == nil })
 	older.Features = 0
 	c.report(older)
-	eventually(t, func() bool {
+	eventually(t, "the option is reported", func() bool {
 		s := must(n.cluster.GetStatus(t.Context(), &pb.GetStatusRequest{}))
 		return len(s.GetConditions()) == 1 && strings.Contains(s.Conditions[0].Message, "backend.slow_start of pool web")
 	})

@@ -77,7 +77,7 @@ func TestNewTagIsAwaited(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, func() error { _, err := c.Get(ctx, int64(d.ID)); return err })
+	eventually(t, "get the droplet", func() error { _, err := c.Get(ctx, int64(d.ID)); return err })
 	if err := c.Adopt(ctx, cloud.AdoptRequest{ID: int64(d.ID), Pool: "web"}); err != nil {
 		t.Error(err)
 	}

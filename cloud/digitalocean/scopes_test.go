@@ -14,6 +14,7 @@ import (
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/cloud/dosim"
 	"github.com/doproxy/doproxy/cloud/dosim/openapitest"
+	"github.com/doproxy/doproxy/internal/testutil/poll"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -104,7 +105,7 @@ func useAll(t *testing.T, c, full *Client) {
 	must(c.Adopt(ctx, cloud.AdoptRequest{ID: int64(old.ID), Pool: "api", Untagged: true}))
 	twin, _, err := full.api.Droplets.Create(ctx, &godo.DropletCreateRequest{Name: "old", Region: "nyc3", Size: "s-1vcpu-1gb", Image: godo.DropletCreateImage{Slug: "debian-12-x64"}})
 	must(err)
-	eventually(t, func() error { return c.RenameDuplicates(ctx, []int64{int64(old.ID), int64(twin.ID)}, "old") })
+	eventually(t, "rename the duplicates", func() error { return c.RenameDuplicates(ctx, []int64{int64(old.ID), int64(twin.ID)}, "old") })
 
 	for _, metric := range []string{inventory.MetricCPU, inventory.MetricMemory, inventory.MetricLoad} {
 		if _, err := c.DropletMetric(ctx, id, metric); err != nil && !errors.Is(err, cloud.ErrNoMetric) {
@@ -121,7 +122,7 @@ func useAll(t *testing.T, c, full *Client) {
 		address := netip.MustParseAddr(text)
 		_, err := c.ReservedIP(ctx, address)
 		must(err)
-		eventually(t, func() error { return c.Assign(ctx, address, id) })
+		eventually(t, "assign the reserved IP", func() error { return c.Assign(ctx, address, id) })
 	}
 	_, _, err = full.api.Domains.Create(ctx, &godo.DomainCreateRequest{Name: "example.com"})
 	must(err)
@@ -132,12 +133,12 @@ func useAll(t *testing.T, c, full *Client) {
 	record.TTL = 30
 	must(c.SetTTL(ctx, "example.com", record))
 	must(c.DeleteRecord(ctx, "example.com", record.ID))
-	eventually(t, func() error {
+	eventually(t, "power off", func() error {
 		_, _, err := full.api.DropletActions.PowerOff(ctx, int(made[1].ID))
 		return err
 	})
-	eventually(t, func() error { return c.PowerOn(ctx, made[1].ID) })
-	eventually(t, func() error { return c.Delete(ctx, made[1].ID) })
+	eventually(t, "power on", func() error { return c.PowerOn(ctx, made[1].ID) })
+	eventually(t, "delete the droplet", func() error { return c.Delete(ctx, made[1].ID) })
 	must(c.SetKept(ctx, []int64{id}, true))
 	must(c.SetKept(ctx, []int64{id}, false))
 	must(c.TagBatch(ctx, "k3q7", []int64{id}))
@@ -145,16 +146,7 @@ func useAll(t *testing.T, c, full *Client) {
 	must(c.UntagBatch(ctx, "k3q7"))
 }
 
-func eventually(t *testing.T, try func() error) {
-	t.Helper()
-	var err error
-	for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
-		if err = try(); err == nil {
-			return
-		}
-	}
-	t.Fatal(err)
-}
+var eventually = poll.Pace{Interval: 10 * time.Millisecond, Timeout: 10 * time.Second}.Eventually
 
 // TestMissingScopes: what the token lacks for reading is known before it is needed, and for writing with the first
 // refusal, which names it.

@@ -20,7 +20,7 @@ func startLeaderless(t *testing.T) string {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	eventually(t, func() bool {
+	eventually(t, "the member has no leader", func() bool {
 		status, err := client.Status(t.Context(), cluster.Endpoints[0])
 		return err == nil && status.Leader == 0
 	})

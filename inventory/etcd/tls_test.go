@@ -290,11 +290,11 @@ func TestUnreachableEndpoints(t *testing.T) {
 	store := dial(t, cluster.Endpoints...)
 	put(t, store, 1)
 	isConnectedToAll := func() bool { return len(store.UnreachableEndpoints()) == 0 }
-	eventually(t, isConnectedToAll)
+	eventually(t, "all members are connected", isConnectedToAll)
 
 	gone, killedAt := cluster.Members[2], time.Now()
 	gone.Kill()
-	eventually(t, func() bool { return !isConnectedToAll() })
+	eventually(t, "a connection is lost", func() bool { return !isConnectedToAll() })
 	put(t, store, 2)
 	got := store.UnreachableEndpoints()
 	if len(got) != 1 {
@@ -308,5 +308,5 @@ func TestUnreachableEndpoints(t *testing.T) {
 	}
 
 	gone.Start(t)
-	eventually(t, isConnectedToAll)
+	eventually(t, "all members are connected again", isConnectedToAll)
 }

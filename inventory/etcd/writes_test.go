@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/doproxy/doproxy/internal/testutil/poll"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/etcd"
 	"github.com/doproxy/doproxy/inventory/inventorytest"
@@ -117,7 +118,7 @@ func TestReadOnly(t *testing.T) {
 			await(t, m, "one droplet", has(1))
 
 			test.fail(t, cluster, root)
-			eventually(t, func() bool { _, err := writes.Failure(); return err != nil })
+			eventually(t, "a write fails", func() bool { _, err := writes.Failure(); return err != nil })
 			if _, err := writes.Failure(); !errors.Is(err, inventory.ErrRejected) || !strings.Contains(err.Error(), test.words) {
 				t.Errorf("the failure is %v", err)
 			}
@@ -125,7 +126,7 @@ func TestReadOnly(t *testing.T) {
 				t.Errorf("it can be read no more: %v", s.Err)
 			}
 			test.repair(t, cluster, root)
-			eventually(t, func() bool { _, err := writes.Failure(); return err == nil })
+			eventually(t, "writes succeed again", func() bool { _, err := writes.Failure(); return err == nil })
 			if l, err := store.List(t.Context(), keys.Prefix()); err != nil || len(l.KVs) != 1 || l.KVs[0].Mod != rev {
 				t.Errorf("probes left something: %+v, %v", l, err)
 			}
@@ -140,11 +141,4 @@ func run(t *testing.T, do func(context.Context) error) {
 	t.Cleanup(func() { cancel(); <-ended })
 }
 
-func eventually(t *testing.T, ok func() bool) {
-	t.Helper()
-	for end := time.Now().Add(time.Minute); !ok(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("it does not come")
-		}
-	}
-}
+var eventually = poll.Pace{Interval: 50 * time.Millisecond, Timeout: time.Minute}.Until

@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/testutil/need"
+	"github.com/doproxy/doproxy/internal/testutil/poll"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/raft/consensus"
 )
@@ -213,16 +214,7 @@ func (p *process) call(method string, in, out any) error {
 	return client.Call("Remote."+method, in, out)
 }
 
-func eventually(t testing.TB, what string, try func() error) {
-	t.Helper()
-	var err error
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
-		if err = try(); err == nil {
-			return
-		}
-	}
-	t.Fatalf("%s: %v", what, err)
-}
+var eventually = poll.Pace{Interval: 5 * time.Millisecond, Timeout: patience}.Eventually
 
 // processes is a store of some.
 type processes []*process

@@ -29,6 +29,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud/dosim/machine/machinetest"
 	"github.com/doproxy/doproxy/internal/testutil/need"
+	"github.com/doproxy/doproxy/internal/testutil/poll"
 )
 
 // patience is how long a condition may take on a busy machine. Nothing is
@@ -245,21 +246,7 @@ func (c *cluster) ok(i int, args ...string) string {
 	return r.stdout
 }
 
-// eventually waits until check returns nil. Nine tenths of the time it leaves to others: a check may start programs.
-func eventually(t testing.TB, what string, check func() error) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); ; {
-		began := time.Now()
-		err := check()
-		if err == nil {
-			return
-		}
-		if began.After(deadline) {
-			t.Fatalf("%s: %v", what, err)
-		}
-		time.Sleep(min(max(50*time.Millisecond, 9*time.Since(began)), time.Second))
-	}
-}
+var eventually = poll.Pace{Interval: 50 * time.Millisecond, Timeout: patience, IsCostly: true}.Eventually
 
 func kill(t testing.TB, pid int, signal syscall.Signal) {
 	t.Helper()
