@@ -136,8 +136,7 @@ func TestAccessClientIdentity(t *testing.T) {
 					subject.ExtraNames = append(subject.ExtraNames, pkix.AttributeTypeAndValue{Type: []int{2, 5, 4, 3}, Value: name})
 				}
 			}
-			cert, key := ca.sign(&x509.Certificate{Subject: subject})
-			certificates = []tls.Certificate{{Certificate: [][]byte{cert.Raw}, PrivateKey: key}}
+			certificates = []tls.Certificate{ca.sign(&x509.Certificate{Subject: subject}).TLS()}
 		}
 		own := http.Header{"X-Ssl-Client-Cn": {"other"}, "X_ssl_client_cn": {"other"}, "Client-Cert": {"x"}}
 		status, body := p.sendHTTP2(http.MethodGet, c.path, own, certificates...)

@@ -2,14 +2,11 @@ package haproxy_test
 
 import (
 	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"fmt"
-	"math/big"
 	"os"
 	"path/filepath"
 	"strings"
@@ -17,18 +14,18 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/internal/testutil/testcert"
 )
 
 // certificate is a self-signed one with its key, for this name.
 func certificate(t testing.TB, name string) []byte {
-	t.Helper()
-	signed, key := (&authority{t: t}).sign(&x509.Certificate{Subject: pkix.Name{CommonName: name}, DNSNames: []string{name}})
-	raw, err := x509.MarshalECPrivateKey(key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: signed.Raw}),
-		pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: raw})...)
+	pair := (&authority{t: t}).sign(&x509.Certificate{Subject: pkix.Name{CommonName: name}, DNSNames: []string{name}})
+	return append(pair.CertPEM(), sec1Key(pair)...)
+}
+
+// sec1Key returns an ECDSA key in the format that `openssl ecparam` writes.
+func sec1Key(pair *testcert.Pair) []byte {
+	return pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: must(x509.MarshalECPrivateKey(pair.Key.(*ecdsa.PrivateKey)))})
 }
 
 // presented is the name in the certificate that clients are shown.
@@ -110,24 +107,10 @@ func TestRenewedCertificateIsLoaded(t *testing.T) {
 }
 
 // endingCertificate is one for this name that ends then.
-func endingCertificate(t testing.TB, name string, end time.Time) []byte {
-	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name}, DNSNames: []string{name},
-		NotBefore: end.Add(-90 * 24 * time.Hour), NotAfter: end}
-	signed, err := x509.CreateCertificate(rand.Reader, c, c, &key.PublicKey, key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	raw, err := x509.MarshalECPrivateKey(key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: signed}),
-		pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: raw})...)
+func endingCertificate(name string, end time.Time) []byte {
+	return testcert.New(&x509.Certificate{
+		Subject: pkix.Name{CommonName: name}, DNSNames: []string{name}, NotBefore: end.Add(-90 * 24 * time.Hour), NotAfter: end,
+	}, nil).PEM()
 }
 
 // TestEndedCertificateIsNotLoaded: clients go on with a valid certificate when one that has ended is put in its place, also when
@@ -139,7 +122,7 @@ func TestEndedCertificateIsNotLoaded(t *testing.T) {
 	file := filepath.Join(r.dir, "site.pem")
 	write := func(name string, end time.Time) {
 		t.Helper()
-		if err := os.WriteFile(file, endingCertificate(t, name, end), 0o600); err != nil {
+		if err := os.WriteFile(file, endingCertificate(name, end), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}

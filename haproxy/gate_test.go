@@ -6,9 +6,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/pem"
 	"fmt"
-	"math/big"
 	"net/http"
 	"net/netip"
 	"os"
@@ -19,14 +17,15 @@ import (
 
 	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/internal/testutil/freeport"
+	"github.com/doproxy/doproxy/internal/testutil/testcert"
 	"github.com/doproxy/doproxy/inventory"
 )
 
 // weakRoot is a certificate that HAProxy parses, but rejects in a chain.
 var weakRoot = sync.OnceValue(func() string {
 	key := must(rsa.GenerateKey(rand.Reader, 1024))
-	root := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "weak"}, IsCA: true, BasicConstraintsValid: true}
-	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: must(x509.CreateCertificate(rand.Reader, root, root, key.Public(), key))}))
+	root := &x509.Certificate{Subject: pkix.Name{CommonName: "weak"}, IsCA: true, BasicConstraintsValid: true}
+	return string(testcert.ForKey(key, root, nil).CertPEM())
 })
 
 // damagedCA passes the driver's validation, but not HAProxy's.

@@ -50,13 +50,8 @@ func (r *securedRig) issue(name string) *haproxy.Certificate {
 
 func (r *securedRig) issueUntil(name string, end time.Time) *haproxy.Certificate {
 	r.t.Helper()
-	signed, key := r.authority.signUntil(&x509.Certificate{Subject: pkix.Name{CommonName: name}, DNSNames: []string{name}}, end)
-	raw, err := x509.MarshalECPrivateKey(key)
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	chain := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: signed.Raw})) + "\n" + r.authority.pem
-	c, err := haproxy.NewCertificate(name, chain, pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: raw}))
+	pair := r.authority.signUntil(&x509.Certificate{Subject: pkix.Name{CommonName: name}, DNSNames: []string{name}}, end)
+	c, err := haproxy.NewCertificate(name, string(pair.CertPEM())+"\n"+r.authority.pem, sec1Key(pair))
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -85,7 +80,7 @@ func (r *securedRig) beginCertify(all ...*haproxy.Certificate) {
 // shown returns the fingerprint of the certificate that a client of a name is shown, after a whole handshake.
 func (r *securedRig) shown(name string) (*x509.Certificate, error) {
 	roots := x509.NewCertPool()
-	roots.AddCert(r.authority.cert)
+	roots.AddCert(r.authority.root.Cert)
 	conn, err := tls.Dial("tcp", r.secure, &tls.Config{ServerName: name, RootCAs: roots, NextProtos: []string{"h2"}})
 	if err != nil {
 		return nil, err
@@ -115,7 +110,7 @@ func (r *securedRig) showsCertificate(c *haproxy.Certificate) {
 func (r *securedRig) request(url string, header ...string) answer {
 	r.t.Helper()
 	roots := x509.NewCertPool()
-	roots.AddCert(r.authority.cert)
+	roots.AddCert(r.authority.root.Cert)
 	transport := &http.Transport{
 		TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: true, DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -230,7 +225,7 @@ func TestRenewalUnderLoad(t *testing.T) {
 	r.apply()
 	r.certify(r.issue("www.example.com"))
 	roots := x509.NewCertPool()
-	roots.AddCert(r.authority.cert)
+	roots.AddCert(r.authority.root.Cert)
 	var answered atomic.Int64
 	stop := r.loadWith(4, func(fresh bool) *http.Client {
 		c := newClient(fresh)

@@ -137,8 +137,8 @@ func TestRulesClientCertificates(t *testing.T) {
 	}{{ca, "-o'neil #1", 200}, {ca, "bob", 403}, {nil, "none", 403}, {newAuthority(t), "-o'neil #1", 0}} {
 		config := &tls.Config{InsecureSkipVerify: true, ServerName: "other.test", ClientSessionCache: tls.NewLRUClientSessionCache(1)}
 		if c.ca != nil {
-			cert, key := c.ca.sign(&x509.Certificate{Subject: pkix.Name{CommonName: c.name}})
-			config.Certificates = []tls.Certificate{{Certificate: [][]byte{cert.Raw}, PrivateKey: key}}
+			pair := c.ca.sign(&x509.Certificate{Subject: pkix.Name{CommonName: c.name}})
+			config.Certificates = []tls.Certificate{pair.TLS()}
 		}
 		for range 2 { // the second connection may resume the session
 			p.equal(c.name, p.post(&http.Transport{TLSClientConfig: config}, nil), c.want)

@@ -1,15 +1,10 @@
 package haproxy_test
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/pem"
 	"fmt"
-	"math/big"
 	"net"
 	"os"
 	"path/filepath"
@@ -20,64 +15,47 @@ import (
 
 	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/haproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/testutil/testcert"
 )
 
 // authority signs certificates of apps.
 type authority struct {
 	t    testing.TB
-	cert *x509.Certificate
-	key  *ecdsa.PrivateKey
+	root *testcert.Pair
 	pem  string
 }
 
 func newAuthority(t testing.TB) *authority {
 	t.Helper()
 	a := &authority{t: t}
-	a.cert, a.key = a.sign(&x509.Certificate{Subject: pkix.Name{CommonName: "authority"}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign})
-	a.pem = string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.cert.Raw}))
+	a.root = a.sign(&x509.Certificate{
+		Subject: pkix.Name{CommonName: "authority"}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
+	})
+	a.pem = string(a.root.CertPEM())
 	return a
 }
 
 // sign returns a certificate and its key. An authority that has no certificate yet makes a self-signed one.
-func (a *authority) sign(template *x509.Certificate) (*x509.Certificate, *ecdsa.PrivateKey) {
-	a.t.Helper()
+func (a *authority) sign(template *x509.Certificate) *testcert.Pair {
 	return a.signUntil(template, time.Now().Add(time.Hour))
 }
 
-func (a *authority) signUntil(template *x509.Certificate, end time.Time) (*x509.Certificate, *ecdsa.PrivateKey) {
-	a.t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	template.SerialNumber = big.NewInt(time.Now().UnixNano())
+func (a *authority) signUntil(template *x509.Certificate, end time.Time) *testcert.Pair {
 	template.NotBefore, template.NotAfter = end.Add(-2*time.Hour), end
-	parent, signer := a.cert, a.key
-	if parent == nil {
-		parent, signer = template, key
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, parent, key.Public(), signer)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	cert, err := x509.ParseCertificate(der)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	return cert, key
+	return testcert.New(template, a.root)
 }
 
 // app returns one that speaks TLS with a certificate for a name.
 func (a *authority) app(name, serverName string) *app {
 	a.t.Helper()
-	cert, key := a.sign(&x509.Certificate{Subject: pkix.Name{CommonName: serverName}, DNSNames: []string{serverName}})
-	config := &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{cert.Raw}, PrivateKey: key}}}
+	pair := a.sign(&x509.Certificate{Subject: pkix.Name{CommonName: serverName}, DNSNames: []string{serverName}})
+	config := &tls.Config{Certificates: []tls.Certificate{pair.TLS()}}
 	return newAppBehind(a.t, name, func(l net.Listener) net.Listener { return tls.NewListener(l, config) })
 }
 
 // use has the backend trust the authority.
 func (a *authority) use(r *rig, b *haproxy.Backend) {
-	b.TLS = &haproxy.TLS{CA: a.pem, CAFile: filepath.Join(r.dir, fmt.Sprintf("haproxy.cfg.ca-%s.pem", a.cert.SerialNumber)), ServerName: "app.internal"}
+	b.TLS = &haproxy.TLS{CA: a.pem, CAFile: filepath.Join(r.dir, fmt.Sprintf("haproxy.cfg.ca-%s.pem", a.root.Cert.SerialNumber)), ServerName: "app.internal"}
 }
 
 // TestTLSToServers: HAProxy takes servers with TLS at run time and from its file, checks them with TLS, and sends nothing to one
@@ -130,7 +108,7 @@ func TestTLSToServers(t *testing.T) {
 	stop := r.load(4)
 	both := *ours
 	both.pem += theirs.pem
-	both.cert = theirs.cert
+	both.root = theirs.root
 	before := web.TLS.CAFile
 	both.use(r, web)
 	web.Servers = []haproxy.Server{good.server(100), stranger.server(100)}

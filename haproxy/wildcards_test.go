@@ -12,22 +12,15 @@ import (
 
 	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/haproxy/runtime"
-	"github.com/doproxy/doproxy/internal/keyring/pki"
+	"github.com/doproxy/doproxy/internal/testutil/testcert"
 )
 
 // issueRSA returns a certificate with an RSA key. The rig's other certificates have ECDSA keys.
 func (r *securedRig) issueRSA(name string, end time.Time) *haproxy.Certificate {
 	r.t.Helper()
-	key, err := rsa.GenerateKey(rand.Reader, 2048)
-	if err != nil {
-		r.t.Fatal(err)
-	}
 	leaf := &x509.Certificate{DNSNames: []string{name}, NotBefore: end.Add(-2 * time.Hour), NotAfter: end}
-	der, err := x509.CreateCertificate(rand.Reader, leaf, r.authority.cert, key.Public(), r.authority.key)
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	c, err := haproxy.NewCertificate(name, string(pki.EncodeCertificates(der)), pki.EncodeKey(key))
+	pair := testcert.ForKey(must(rsa.GenerateKey(rand.Reader, 2048)), leaf, r.authority.root)
+	c, err := haproxy.NewCertificate(name, string(pair.CertPEM()), pair.KeyPEM())
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -144,18 +137,8 @@ func TestWildcardListedTwice(t *testing.T) {
 // issueShared returns a certificate that is served for its first name, and has further names and a common name.
 func (r *securedRig) issueShared(commonName string, names ...string) *haproxy.Certificate {
 	r.t.Helper()
-	key, err := pki.NewKey()
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	leaf := &x509.Certificate{
-		Subject: pkix.Name{CommonName: commonName}, DNSNames: names, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-	}
-	der, err := x509.CreateCertificate(rand.Reader, leaf, r.authority.cert, key.Public(), r.authority.key)
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	c, err := haproxy.NewCertificate(names[0], string(pki.EncodeCertificates(der)), pki.EncodeKey(key))
+	pair := r.authority.sign(&x509.Certificate{Subject: pkix.Name{CommonName: commonName}, DNSNames: names})
+	c, err := haproxy.NewCertificate(names[0], string(pair.CertPEM()), pair.KeyPEM())
 	if err != nil {
 		r.t.Fatal(err)
 	}

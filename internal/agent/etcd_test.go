@@ -2,11 +2,7 @@ package agent
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 	"log/slog"
 	"os"
@@ -21,6 +17,7 @@ import (
 
 	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/testutil/freeport"
+	"github.com/doproxy/doproxy/internal/testutil/testcert"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/inventorytest"
 	"github.com/doproxy/doproxy/inventory/migrate"
@@ -31,21 +28,10 @@ import (
 // writeKeyPair writes a self-signed certificate for 90 days, of which some are left.
 func writeKeyPair(t *testing.T, certFile, keyFile string, daysLeft int) {
 	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{NotBefore: time.Now().AddDate(0, 0, daysLeft-90), NotAfter: time.Now().AddDate(0, 0, daysLeft)}
-	cert, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	secret, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for file, block := range map[string]*pem.Block{certFile: {Type: "CERTIFICATE", Bytes: cert}, keyFile: {Type: "PRIVATE KEY", Bytes: secret}} {
-		if err := os.WriteFile(file, pem.EncodeToMemory(block), 0o600); err != nil {
+	end := time.Now().AddDate(0, 0, daysLeft)
+	pair := testcert.New(&x509.Certificate{NotBefore: end.AddDate(0, 0, -90), NotAfter: end}, nil)
+	for file, text := range map[string][]byte{certFile: pair.CertPEM(), keyFile: pair.KeyPEM()} {
+		if err := os.WriteFile(file, text, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}

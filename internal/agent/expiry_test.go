@@ -2,13 +2,8 @@ package agent
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/x509"
-	"encoding/pem"
 	"log/slog"
-	"math/big"
 	"os"
 	"path/filepath"
 	"strings"
@@ -20,6 +15,7 @@ import (
 	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/testutil/testcert"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/inventorytest"
 	"github.com/doproxy/doproxy/inventory/mirror"
@@ -29,20 +25,12 @@ import (
 // TestCertificateEnds: a certificate that people bring is reported some weeks before its end, and a metric has the end of each.
 func TestCertificateEnds(t *testing.T) {
 	now := time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
 	dir := t.TempDir()
 	lasting := func(name string, days int) haproxy.Bind {
 		t.Helper()
-		template := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: now.AddDate(0, 0, days-90), NotAfter: now.AddDate(0, 0, days)}
-		raw, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-		if err != nil {
-			t.Fatal(err)
-		}
+		template := &x509.Certificate{NotBefore: now.AddDate(0, 0, days-90), NotAfter: now.AddDate(0, 0, days)}
 		file := filepath.Join(dir, name)
-		if err := os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: raw}), 0o600); err != nil {
+		if err := os.WriteFile(file, testcert.New(template, nil).CertPEM(), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		return haproxy.Bind{Certificate: file}

@@ -1,11 +1,7 @@
 package agent_test
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"slices"
 	"strings"
@@ -14,6 +10,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/certificates"
+	"github.com/doproxy/doproxy/internal/testutil/testcert"
 	"github.com/doproxy/doproxy/test/agenttest"
 )
 
@@ -78,15 +75,8 @@ func TestIncidentOfFailedRenewal(t *testing.T) {
 func TestIncidentOfExpiringCustomCertificate(t *testing.T) {
 	runOnCall(t, agenttest.Options{Nodes: 1}, func(c *onCall) {
 		add := func() (warnings string) {
-			key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-			c.must(err)
 			leaf := &x509.Certificate{DNSNames: []string{"a.example.com"}, NotBefore: time.Now(), NotAfter: time.Now().Add(10 * oneDay)}
-			der, err := x509.CreateCertificate(rand.Reader, leaf, leaf, key.Public(), key)
-			c.must(err)
-			keyDER, err := x509.MarshalPKCS8PrivateKey(key)
-			c.must(err)
-			out, errs, exit := c.Try("https", "add", "--no-wait", c.file(string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))+
-				string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}))))
+			out, errs, exit := c.Try("https", "add", "--no-wait", c.file(string(testcert.New(leaf, nil).PEM())))
 			if exit != 0 {
 				t.Fatalf("https add: got exit %d, want 0: %s", exit, errs)
 			}

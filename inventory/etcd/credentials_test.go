@@ -2,19 +2,14 @@ package etcd_test
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/tls"
 	"crypto/x509"
-	"crypto/x509/pkix"
 	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
-	"math/big"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -27,6 +22,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/doproxy/doproxy/internal/testutil/testcert"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/etcd"
 	"github.com/doproxy/doproxy/inventory/inventorytest"
@@ -229,43 +225,15 @@ func TestStoreWithCertificates(t *testing.T) {
 // one for the user doproxy.
 func certificates(t *testing.T, dir string) (roots *x509.CertPool, client tls.Certificate) {
 	t.Helper()
-	var ca *x509.Certificate
-	var caKey *ecdsa.PrivateKey
-	for i, name := range []string{"ca", "etcd", "doproxy"} {
-		key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-		if err != nil {
-			t.Fatal(err)
-		}
-		template := &x509.Certificate{
-			SerialNumber: big.NewInt(int64(i + 1)), Subject: pkix.Name{CommonName: name},
-			NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-			IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, BasicConstraintsValid: true, IsCA: i == 0,
-			KeyUsage:    x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
-			ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-		}
-		if i == 0 {
-			ca, caKey = template, key
-		}
-		der, err := x509.CreateCertificate(rand.Reader, template, ca, &key.PublicKey, caKey)
-		if err != nil {
-			t.Fatal(err)
-		}
-		secret, err := x509.MarshalECPrivateKey(key)
-		if err != nil {
-			t.Fatal(err)
-		}
-		writePEM(t, filepath.Join(dir, name+".pem"), "CERTIFICATE", der)
-		writePEM(t, filepath.Join(dir, name+".key"), "EC PRIVATE KEY", secret)
-		if i == 0 {
-			if ca, err = x509.ParseCertificate(der); err != nil {
-				t.Fatal(err)
-			}
-			roots = x509.NewCertPool()
-			roots.AddCert(ca)
-		}
-		client = tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
+	ca := issue(nil, "ca", time.Hour)
+	for name, pair := range map[string]*testcert.Pair{"ca": ca, "etcd": issue(ca, "etcd", time.Hour)} {
+		writeFile(t, filepath.Join(dir, name+".pem"), pair.CertPEM())
+		writeFile(t, filepath.Join(dir, name+".key"), pair.KeyPEM())
 	}
-	return roots, client
+
+	roots = x509.NewCertPool()
+	roots.AddCert(ca.Cert)
+	return roots, issue(ca, "doproxy", time.Hour).TLS()
 }
 
 func writePEM(t *testing.T, path, kind string, data []byte) {

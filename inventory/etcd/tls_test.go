@@ -1,12 +1,8 @@
 package etcd_test
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/pem"
 	"errors"
 	"net"
 	"os"
@@ -17,45 +13,20 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/storeaccess"
+	"github.com/doproxy/doproxy/internal/testutil/testcert"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/etcd"
 	"github.com/doproxy/doproxy/inventory/inventorytest"
 )
 
-// keyPair is a certificate and its key. Each can sign others.
-type keyPair struct {
-	certPEM, keyPEM []byte
-	cert            *x509.Certificate
-	key             *ecdsa.PrivateKey
-}
-
 // issue returns a certificate for loopback, which is self-signed if ca is nil.
-func issue(t *testing.T, ca *keyPair, name string, validFor time.Duration) *keyPair {
-	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	pair := &keyPair{key: key, cert: &x509.Certificate{
+func issue(ca *testcert.Pair, name string, validFor time.Duration) *testcert.Pair {
+	return testcert.New(&x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-24 * time.Hour), NotAfter: time.Now().Add(validFor),
 		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, BasicConstraintsValid: true, IsCA: ca == nil,
 		KeyUsage:    x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-	}}
-	if ca == nil {
-		ca = pair
-	}
-	der, err := x509.CreateCertificate(rand.Reader, pair.cert, ca.cert, key.Public(), ca.key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	secret, err := x509.MarshalECPrivateKey(key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	pair.certPEM = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-	pair.keyPEM = pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: secret})
-	return pair
+	}, ca)
 }
 
 func writeFile(t *testing.T, path string, data []byte) {
@@ -66,7 +37,7 @@ func writeFile(t *testing.T, path string, data []byte) {
 }
 
 // newFiles writes a CA and a key pair to a new directory.
-func newFiles(t *testing.T, ca, pair *keyPair) etcd.TLSFiles {
+func newFiles(t *testing.T, ca, pair *testcert.Pair) etcd.TLSFiles {
 	t.Helper()
 	dir := t.TempDir()
 	files := etcd.TLSFiles{CA: filepath.Join(dir, "ca.pem"), Cert: filepath.Join(dir, "cert.pem"), Key: filepath.Join(dir, "key.pem")}
@@ -74,17 +45,17 @@ func newFiles(t *testing.T, ca, pair *keyPair) etcd.TLSFiles {
 	return files
 }
 
-func replaceFiles(t *testing.T, files etcd.TLSFiles, ca, pair *keyPair) {
+func replaceFiles(t *testing.T, files etcd.TLSFiles, ca, pair *testcert.Pair) {
 	t.Helper()
-	writeFile(t, files.CA, ca.certPEM)
-	writeFile(t, files.Cert, pair.certPEM)
-	writeFile(t, files.Key, pair.keyPEM)
+	writeFile(t, files.CA, ca.CertPEM())
+	writeFile(t, files.Cert, pair.CertPEM())
+	writeFile(t, files.Key, pair.KeyPEM())
 }
 
 // startSecure starts one member that requires client certificates, and returns its own files.
-func startSecure(t *testing.T, ca *keyPair) (*inventorytest.Etcd, etcd.TLSFiles) {
+func startSecure(t *testing.T, ca *testcert.Pair) (*inventorytest.Etcd, etcd.TLSFiles) {
 	t.Helper()
-	files := newFiles(t, ca, issue(t, ca, "etcd", time.Hour))
+	files := newFiles(t, ca, issue(ca, "etcd", time.Hour))
 	return inventorytest.StartEtcd(t, 1, cheapPasswords, "--heartbeat-interval=20", "--election-timeout=200",
 		"--client-cert-auth", "--trusted-ca-file", files.CA, "--cert-file", files.Cert, "--key-file", files.Key), files
 }
@@ -129,13 +100,13 @@ func hasFix(err error) bool { return storeaccess.Fix(err) != "" }
 //test:race
 func TestRenewedCertificate(t *testing.T) {
 	t.Parallel()
-	ca := issue(t, nil, "ca", time.Hour)
+	ca := issue(nil, "ca", time.Hour)
 	cluster, _ := startSecure(t, ca)
-	files := newFiles(t, ca, issue(t, ca, "doproxy", -time.Hour))
+	files := newFiles(t, ca, issue(ca, "doproxy", -time.Hour))
 	store := dialWith(t, etcd.Config{Endpoints: []string{cluster.Members[0].SecureURL}, TLSFiles: files, Timeout: time.Second})
 	awaitList(t, store, "an error", func(err error) bool { return err != nil })
 
-	replaceFiles(t, files, ca, issue(t, ca, "doproxy", time.Hour))
+	replaceFiles(t, files, ca, issue(ca, "doproxy", time.Hour))
 	awaitList(t, store, "none", isNil)
 }
 
@@ -144,15 +115,15 @@ func TestRenewedCertificate(t *testing.T) {
 //test:race
 func TestNewCA(t *testing.T) {
 	t.Parallel()
-	oldCA, newCA := issue(t, nil, "old", time.Hour), issue(t, nil, "new", time.Hour)
+	oldCA, newCA := issue(nil, "old", time.Hour), issue(nil, "new", time.Hour)
 	cluster, memberFiles := startSecure(t, oldCA)
-	files := newFiles(t, oldCA, issue(t, oldCA, "doproxy", time.Hour))
+	files := newFiles(t, oldCA, issue(oldCA, "doproxy", time.Hour))
 	store := dialWith(t, etcd.Config{Endpoints: []string{cluster.Members[0].SecureURL}, TLSFiles: files})
 	m := start(t, store)
 	put(t, store, 1)
 
-	writeFile(t, files.CA, slices.Concat(oldCA.certPEM, newCA.certPEM))
-	replaceFiles(t, memberFiles, oldCA, issue(t, newCA, "etcd", time.Hour))
+	writeFile(t, files.CA, slices.Concat(oldCA.CertPEM(), newCA.CertPEM()))
+	replaceFiles(t, memberFiles, oldCA, issue(newCA, "etcd", time.Hour))
 	restart(t, cluster.Members[0])
 
 	awaitList(t, store, "none", isNil)
@@ -163,14 +134,14 @@ func TestNewCA(t *testing.T) {
 // TestIncompleteRenewal: new connections succeed at each step of a renewal that does not replace its files atomically.
 func TestIncompleteRenewal(t *testing.T) {
 	t.Parallel()
-	ca := issue(t, nil, "ca", time.Hour)
+	ca := issue(nil, "ca", time.Hour)
 	cluster, _ := startSecure(t, ca)
-	current, renewed := issue(t, ca, "doproxy", time.Hour), issue(t, ca, "doproxy", 2*time.Hour)
+	current, renewed := issue(ca, "doproxy", time.Hour), issue(ca, "doproxy", 2*time.Hour)
 
 	for name, interrupt := range map[string]func(*testing.T, etcd.TLSFiles){
-		"new certificate, old key": func(t *testing.T, f etcd.TLSFiles) { writeFile(t, f.Cert, renewed.certPEM) },
-		"old certificate, new key": func(t *testing.T, f etcd.TLSFiles) { writeFile(t, f.Key, renewed.keyPEM) },
-		"half a certificate":       func(t *testing.T, f etcd.TLSFiles) { writeFile(t, f.Cert, renewed.certPEM[:200]) },
+		"new certificate, old key": func(t *testing.T, f etcd.TLSFiles) { writeFile(t, f.Cert, renewed.CertPEM()) },
+		"old certificate, new key": func(t *testing.T, f etcd.TLSFiles) { writeFile(t, f.Key, renewed.KeyPEM()) },
+		"half a certificate":       func(t *testing.T, f etcd.TLSFiles) { writeFile(t, f.Cert, renewed.CertPEM()[:200]) },
 		"empty CA":                 func(t *testing.T, f etcd.TLSFiles) { writeFile(t, f.CA, nil) },
 		"missing key":              func(_ *testing.T, f etcd.TLSFiles) { os.Remove(f.Key) },
 	} {
@@ -193,8 +164,8 @@ func TestIncompleteRenewal(t *testing.T) {
 			if state.Err != nil {
 				t.Errorf("after the renewal: %v", state.Err)
 			}
-			if !slices.Equal(state.Cert, renewed.certPEM) {
-				t.Errorf("after the renewal, the certificate is\n%s\nwant\n%s", state.Cert, renewed.certPEM)
+			if !slices.Equal(state.Cert, renewed.CertPEM()) {
+				t.Errorf("after the renewal, the certificate is\n%s\nwant\n%s", state.Cert, renewed.CertPEM())
 			}
 		})
 	}
@@ -203,12 +174,12 @@ func TestIncompleteRenewal(t *testing.T) {
 // TestTLSErrors: the error of a call says why TLS failed, names the file or setting, and has a fix.
 func TestTLSErrors(t *testing.T) {
 	t.Parallel()
-	ca, other := issue(t, nil, "ca", time.Hour), issue(t, nil, "other", time.Hour)
+	ca, other := issue(nil, "ca", time.Hour), issue(nil, "other", time.Hour)
 	cluster, _ := startSecure(t, ca)
 	plain, secure := cluster.Members[0].ClientURL, cluster.Members[0].SecureURL
-	valid := newFiles(t, ca, issue(t, ca, "doproxy", time.Hour))
-	expired := newFiles(t, ca, issue(t, ca, "doproxy", -time.Hour))
-	foreign := newFiles(t, other, issue(t, other, "doproxy", time.Hour))
+	valid := newFiles(t, ca, issue(ca, "doproxy", time.Hour))
+	expired := newFiles(t, ca, issue(ca, "doproxy", -time.Hour))
+	foreign := newFiles(t, other, issue(other, "doproxy", time.Hour))
 
 	for name, test := range map[string]struct {
 		endpoint string
@@ -241,15 +212,15 @@ func TestTLSErrors(t *testing.T) {
 // TestOutageIsNoTLSError: a mirror that loses a member to TLS says so, and stops saying so when the member is down.
 func TestOutageIsNoTLSError(t *testing.T) {
 	t.Parallel()
-	ca := issue(t, nil, "ca", time.Hour)
+	ca := issue(nil, "ca", time.Hour)
 	cluster, _ := startSecure(t, ca)
-	files := newFiles(t, ca, issue(t, ca, "doproxy", time.Hour))
+	files := newFiles(t, ca, issue(ca, "doproxy", time.Hour))
 	store := dialWith(t, etcd.Config{Endpoints: []string{cluster.Members[0].SecureURL}, TLSFiles: files})
 	m := start(t, store)
 	put(t, store, 1)
 	await(t, m, "one droplet", has(1))
 
-	replaceFiles(t, files, ca, issue(t, ca, "doproxy", -time.Hour))
+	replaceFiles(t, files, ca, issue(ca, "doproxy", -time.Hour))
 	restart(t, cluster.Members[0])
 	await(t, m, "a TLS error", func(s *inventory.State) bool { return hasFix(s.Err) })
 
@@ -260,10 +231,10 @@ func TestOutageIsNoTLSError(t *testing.T) {
 // TestUserErrors: lists and watches that etcd denies to the user have a fix.
 func TestUserErrors(t *testing.T) {
 	t.Parallel()
-	ca := issue(t, nil, "ca", time.Hour)
+	ca := issue(nil, "ca", time.Hour)
 	cluster, _ := startSecure(t, ca)
 	enableAuth(t, cluster)
-	stranger := newFiles(t, ca, issue(t, ca, "stranger", time.Hour))
+	stranger := newFiles(t, ca, issue(ca, "stranger", time.Hour))
 
 	for name, config := range map[string]etcd.Config{
 		"no permission":  {Endpoints: []string{cluster.Members[0].SecureURL}, TLSFiles: stranger},
