@@ -29,10 +29,14 @@ import (
 	"github.com/doproxy/doproxy/internal/testutil/rerun"
 )
 
-// needHAProxy returns the program and skips without it.
+// needHAProxy returns the program and skips without it. Tests get a wrapper that starts sooner, and benchmarks the program itself.
 func needHAProxy(t testing.TB) string {
 	t.Helper()
-	return need.Installed(t, "haproxy")
+	program := need.Installed(t, "haproxy")
+	if _, isBenchmark := t.(*testing.B); isBenchmark {
+		return program
+	}
+	return must(filepath.Abs("testdata/quick/haproxy"))
 }
 
 // rig is one HAProxy in a directory of its own, with the Sync that keeps it.
