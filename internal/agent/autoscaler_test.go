@@ -72,6 +72,8 @@ func TestPoolFollowsLoad(t *testing.T) {
 }
 
 // TestLeaderDiesInSurge: the next leader goes on, removes nothing, and creates nothing twice.
+//
+//test:tier full (slow)
 func TestLeaderDiesInSurge(t *testing.T) {
 	agenttest.Run(t, followLoad("on"), func(c *agenttest.Cluster) {
 		c.SetLoad("web", 420, 0)

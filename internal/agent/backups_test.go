@@ -97,6 +97,7 @@ func (c *backupRig) expectCount(want int) {
 	}
 }
 
+//test:tier full (slow)
 func TestBackupsFollowChanges(t *testing.T) {
 	runWithBucket(t, agenttest.Options{Nodes: 2}, func(c *backupRig) {
 		c.createPool()
@@ -154,6 +155,7 @@ func TestBackupsExpire(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestBackupsSurviveRebuild(t *testing.T) {
 	runWithBucket(t, bareNode, func(c *backupRig) {
 		c.enable()

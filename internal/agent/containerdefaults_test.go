@@ -103,6 +103,7 @@ func TestDeniedApplyAdvisesChangingTheFile(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestCrashIsShownAtFirstExitAndStaysInHistory(t *testing.T) {
 	const crashError, crashEvery = "order.rb:2: uninitialized constant Billable (NameError)", 40 * time.Second
 	log := crashError

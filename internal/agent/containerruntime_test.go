@@ -30,6 +30,7 @@ func (c migrationRig) reports(kind inventory.EventType) bool {
 	return slices.ContainsFunc(c.Conditions(), func(x inventory.Condition) bool { return x.Type == kind })
 }
 
+//test:tier full (slow)
 func TestNewContainerDefaultsStartWithTheNextRelease(t *testing.T) {
 	runMigrations(t, 1, func(c migrationRig) {
 		// A backup of an earlier version has no runtime_version.

@@ -55,6 +55,7 @@ func (d deployTest) expectDigest(want string) {
 	}
 }
 
+//test:tier full (slow)
 func TestDeployPinsDigest(t *testing.T) {
 	runDeployTest(t, agenttest.Options{}, func(d deployTest) {
 		first, file := d.Registry.Push("shop", registrysim.Image{}), d.file("shop")
@@ -87,6 +88,7 @@ func TestDeployPinsDigest(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestApplyAfterDeploy(t *testing.T) {
 	runDeployTest(t, agenttest.Options{}, func(d deployTest) {
 		d.Doproxy("apply", "-f", d.file("shop:v1"))

@@ -11,6 +11,8 @@ import (
 
 // TestOutlierIsEjected: a droplet that passes its health check and answers errors gets no requests for a while, longer
 // each time, if most nodes find so. A new leader goes on with that.
+//
+//test:tier full (slow)
 func TestOutlierIsEjected(t *testing.T) {
 	agenttest.Run(t, agenttest.Options{}, func(c *agenttest.Cluster) {
 		c.Doproxy("create", "-n", "6")

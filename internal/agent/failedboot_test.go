@@ -94,6 +94,7 @@ func TestBackupWarnsOfFailedRelease(t *testing.T) {
 	}
 }
 
+//test:tier full (slow)
 func TestFailedFirstBoot(t *testing.T) {
 	runMigrations(t, 1, func(c migrationRig) {
 		c.SetContainer("shop:v1", crashingImage)

@@ -147,6 +147,8 @@ func TestReleaseDiesLate(t *testing.T) {
 
 // TestReleaseDiesAfterRollout adds a droplet to a pool whose release has crashed. Its short life must not start an endless series of
 // replacements.
+//
+//test:tier full (slow)
 func TestReleaseDiesAfterRollout(t *testing.T) {
 	runReleases(t, func(c releaseRig) {
 		const keys = "max: 9, desired: 3, rollout: {max_surge: 100%}"
@@ -374,6 +376,7 @@ func TestReleaseAfterImageWasDeleted(t *testing.T) {
 	}
 }
 
+//test:tier full (slow)
 func TestReleaseWithRejectedDelete(t *testing.T) {
 	for _, status := range []int{http.StatusUnprocessableEntity, http.StatusInternalServerError} {
 		t.Run(http.StatusText(status), func(t *testing.T) {
@@ -396,6 +399,7 @@ func TestReleaseWithRejectedDelete(t *testing.T) {
 	}
 }
 
+//test:tier full (slow)
 func TestNodesThatCannotCheckDoNotVote(t *testing.T) {
 	for name, disable := range map[string]func(*agenttest.Node){
 		"one is unresponsive": (*agenttest.Node).Crash,

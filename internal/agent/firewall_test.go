@@ -101,6 +101,7 @@ func (c launched) wantFirewall(prefix, want string) {
 	}
 }
 
+//test:tier full (slow)
 func TestFirewallsFollowPools(t *testing.T) {
 	runLaunched(t, 2, func(c launched) {
 		db := launchedPool("db", "", "tcp_port: 5432")

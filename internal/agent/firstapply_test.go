@@ -10,6 +10,8 @@ import (
 
 // TestManyRoutesMoveTogether counts the transactions that move the hosts of new pools from a catch-all pool. Every node compiles all
 // routes after each of them.
+//
+//test:tier full (slow)
 func TestManyRoutesMoveTogether(t *testing.T) {
 	for name, servers := range map[string]int{"shared server": 1, "ten servers": 10} {
 		t.Run(name, func(t *testing.T) {

@@ -11,6 +11,8 @@ import (
 
 // TestScaleInGuard: a pool that suddenly wants almost nothing, by no request, keeps what it has until an operator confirms, whoever
 // leads. What a request asks for goes at once.
+//
+//test:tier full (slow)
 func TestScaleInGuard(t *testing.T) {
 	agenttest.Run(t, agenttest.Options{}, func(c *agenttest.Cluster) {
 		c.Doproxy("scale", "web=6")

@@ -51,6 +51,8 @@ func awaitGone(c *agenttest.Cluster, names ...string) {
 
 // TestReloadDuringHealing: after a reload no HAProxy knows for a while which servers are down. What was begun for those goes on, and
 // nothing is bought twice.
+//
+//test:tier full (slow)
 func TestReloadDuringHealing(t *testing.T) {
 	agenttest.Run(t, agenttest.Options{Nodes: 1}, func(c *agenttest.Cluster) {
 		c.Doproxy("create", "-n", "4")

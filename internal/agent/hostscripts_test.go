@@ -149,6 +149,7 @@ func (c migrationRig) awaitComplete(pool string) {
 	c.until("the rollout of "+pool+" is complete", func() bool { return c.State().Rollouts.Get(pool).Phase == inventory.RolloutComplete })
 }
 
+//test:tier full (slow)
 func TestOnlyAdminRollsBackCompletedScripts(t *testing.T) {
 	runMigrations(t, 1, func(c migrationRig) {
 		c.Doproxy("apply", "-f", writeFile(t, scriptedPool("v1", "old")))
@@ -198,6 +199,7 @@ func TestUnfinishedRolloutOfScriptsRollsBack(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestOnlyAdminRollsBackScriptsOfLinkedPool(t *testing.T) {
 	runMigrations(t, 1, func(c migrationRig) {
 		apply := func(version, setup string) {

@@ -257,6 +257,7 @@ func TestNodeThatLostBothNetworksSendsNoStalePage(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestIsolatedNodePagesAgainWhenTheOthersStop(t *testing.T) {
 	runStorePages(t, func(c *storePages) {
 		c.bystander.CutPrivate(true)
@@ -268,6 +269,7 @@ func TestIsolatedNodePagesAgainWhenTheOthersStop(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestNodeThatOthersReachDoesNotPage(t *testing.T) {
 	runStorePages(t, func(c *storePages) {
 		c.bystander.CutQueries(true)
@@ -288,6 +290,7 @@ func TestRemovedNodeDoesNotPage(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestDeadNodeResolvesNothingThatPeopleRead(t *testing.T) {
 	runStorePages(t, func(c *storePages) {
 		c.bystander.Destroy()

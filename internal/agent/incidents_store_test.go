@@ -84,6 +84,7 @@ func TestAddressThatTheStorePageReportsDoesNotPageAgain(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestWipedStoreNamesRebuild(t *testing.T) {
 	runStorePages(t, func(c *storePages) {
 		c.DeleteRecords("")

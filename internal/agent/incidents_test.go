@@ -140,6 +140,7 @@ func (c *onCall) crashLeader() {
 	n.Start()
 }
 
+//test:tier full (slow)
 func TestIncidentOfFailingApp(t *testing.T) {
 	runOnCall(t, agenttest.Options{}, func(c *onCall) {
 		defer c.StartClients("web").Stop()
@@ -166,6 +167,7 @@ func TestIncidentOfFailingApp(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestIncidentOfDeadLoadBalancer(t *testing.T) {
 	runOnCall(t, agenttest.Options{ReservedIP: true}, func(c *onCall) {
 		defer c.StartClients("web").Stop()
@@ -184,6 +186,7 @@ func TestIncidentOfDeadLoadBalancer(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestFinishedRestartExcusesNoOutage(t *testing.T) {
 	runOnCall(t, agenttest.Options{Supervisor: "systemd"}, func(c *onCall) {
 		n := c.Nodes[2]
@@ -255,6 +258,7 @@ func TestPlannedRemovalDoesNotPage(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestReplacedNodePagesOnce(t *testing.T) {
 	runOnCall(t, agenttest.Options{ReservedIP: true}, func(c *onCall) {
 		n := c.Holder()
@@ -364,6 +368,7 @@ func TestIncidentsIgnoreRoutineWork(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestIncidentOfRolledBackCanary(t *testing.T) {
 	runOnCall(t, agenttest.Options{Configure: func(_ string, f *config.File) {
 		f.Pools[0].Rollout = &inventory.RolloutPolicy{Canary: &inventory.Canary{Droplets: inventory.Amount{N: 1}}}
@@ -383,6 +388,7 @@ func TestIncidentOfRolledBackCanary(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestIncidentHeartbeat(t *testing.T) {
 	runOnCall(t, agenttest.Options{}, func(c *onCall) {
 		backup := c.Doproxy("backup")

@@ -83,6 +83,7 @@ func (c jobRig) awaitJobCondition(want inventory.EventType) {
 	})
 }
 
+//test:tier full (slow)
 func TestJobsCommands(t *testing.T) {
 	runJobs(t, 1, "timeout: 30s", "", func(c jobRig) {
 		ci, viewer := c.asCI(), filepath.Join(c.t.TempDir(), "token")
@@ -122,6 +123,7 @@ func TestJobsCommands(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestJobsSurviveLeaderChanges(t *testing.T) {
 	runJobs(t, 2, everyMinute, "", func(c jobRig) {
 		c.SetContainer("shop:v1", dosim.ContainerBehaviour{JobTime: dosim.Duration(5 * time.Second), DropResponses: true})
@@ -221,6 +223,7 @@ func TestJobsLoseTheirDroplet(t *testing.T) {
 	}
 }
 
+//test:tier full (slow)
 func TestJobsAfterOutageAndAtZero(t *testing.T) {
 	runJobs(t, 1, everyMinute, "", func(c jobRig) {
 		c.awaitResult(c.nextRun(), inventory.JobSucceeded)

@@ -206,6 +206,7 @@ func TestDeployWarnsOfUnfinishedRotation(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestRejectedReleaseStaysAway(t *testing.T) {
 	runMigrations(t, 1, func(c migrationRig) {
 		c.Doproxy("apply", "-f", c.file("v1", "min: 1"))
@@ -243,6 +244,7 @@ func TestSingletonWorkerNeverOverlaps(t *testing.T) {
 	}
 }
 
+//test:tier full (slow)
 func TestWorkersWakeWithTheDeployedImage(t *testing.T) {
 	runMigrations(t, 1, func(c migrationRig) {
 		c.Doproxy("apply", "-f", c.groupFile("v1", strings.Replace(linkedWorker, "min", "desired", 1),

@@ -29,6 +29,7 @@ func TestLinkedPoolExportOutlivesReleases(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestLinkedPoolDropsCommandOfFailedRelease(t *testing.T) {
 	runMigrations(t, 1, func(c migrationRig) {
 		c.Doproxy("apply", "-f", c.groupFile("v1", linkedWorker))

@@ -118,6 +118,7 @@ func TestMembersDrainByName(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestMembersWithBadNames(t *testing.T) {
 	withMembers(t, 3, func(e *existing) {
 		a, b, c := e.servers[0].Address, e.servers[1].Address, e.servers[2].Address

@@ -30,6 +30,7 @@ func (c migrationRig) wantContainer(droplet string, want unit.State) {
 	}
 }
 
+//test:tier full (slow)
 func TestLinkedPoolBootsDuringMigration(t *testing.T) {
 	runGroup(t, func(c migrationRig) {
 		c.Doproxy("apply", "-f", c.groupFile("v1", strings.Replace(linkedWorker, "min: 1", "min: 1, policy: {boot_deadline: 1m}", 1)))
@@ -103,6 +104,7 @@ func TestEarlyBootLeavesRoomForTheRestOfTheSource(t *testing.T) {
 	}
 }
 
+//test:tier full (slow)
 func TestWorkerAddsNoBootToDeploy(t *testing.T) {
 	const boot = 90 * time.Second
 	cloud := dosim.Options{BootDelay: 40 * time.Second, AppDelay: 50 * time.Second, DeleteDelay: 2 * time.Second}

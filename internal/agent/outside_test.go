@@ -8,6 +8,7 @@ import (
 	"github.com/doproxy/doproxy/test/agenttest"
 )
 
+//test:tier full (slow)
 func TestDropletMetricsNeedMonitoring(t *testing.T) {
 	runDeployTest(t, agenttest.Options{}, func(d deployTest) {
 		file := func(monitoring, metric string) string {
@@ -25,6 +26,7 @@ func TestDropletMetricsNeedMonitoring(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestExpiredRegistryPassword(t *testing.T) {
 	const host, rejected = "123456789012.dkr.ecr.eu-west-1.amazonaws.com", "problem: warning pool.pull_rejected"
 	agenttest.Run(t, agenttest.Options{}, func(c *agenttest.Cluster) {

@@ -48,6 +48,7 @@ func (d deployTest) sizedFile(fields string) string {
 	return writeFile(d.t, "name: web\ntemplate: {container: {image: shop:v1}}\n"+fields+"\n")
 }
 
+//test:tier full (slow)
 func TestApplyNamesOverriddenVariables(t *testing.T) {
 	runDeployTest(t, agenttest.Options{}, func(d deployTest) {
 		d.Doproxy("apply", "-f", d.file("shop:v1, secrets: {MODE: sandbox, KEY: hunter22}"))
@@ -104,6 +105,7 @@ func TestApplyAsksBeforeEndingMaintenance(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestApplyAsksBeforeReplacingImage(t *testing.T) {
 	runDeployTest(t, agenttest.Options{}, func(d deployTest) {
 		d.Doproxy("apply", "-f", d.file("shop:v0"))

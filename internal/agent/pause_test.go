@@ -12,6 +12,8 @@ import (
 )
 
 // TestPause: while the cluster or a pool is paused nothing changes at DigitalOcean, whoever leads. What is asked for waits.
+//
+//test:tier full (slow)
 func TestPause(t *testing.T) {
 	ctx := context.Background() // that of t belongs to real time
 	agenttest.Run(t, agenttest.Options{ReservedIP: true}, func(c *agenttest.Cluster) {

@@ -184,6 +184,7 @@ func TestFailedReleaseCommand(t *testing.T) {
 	}
 }
 
+//test:tier full (slow)
 func TestLogsShowReleaseCommand(t *testing.T) {
 	runMigrations(t, 1, func(c migrationRig) {
 		c.startV2("", dosim.ContainerBehaviour{ReleaseTime: slowMigration.ReleaseTime, ReleaseLog: "adding an index", Log: "listening"})
@@ -194,6 +195,7 @@ func TestLogsShowReleaseCommand(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestChangedSecretIsNewRelease(t *testing.T) {
 	runMigrations(t, 1, func(c migrationRig) {
 		c.startV2("", brokenMigration)

@@ -35,6 +35,7 @@ func (c migrationRig) wantPhase(droplet string, want inventory.Phase) {
 	}
 }
 
+//test:tier full (slow)
 func TestOldWorkerRunsUntilSourceHasServed(t *testing.T) {
 	runGroup(t, func(c migrationRig) {
 		c.scriptPool("shop", "shop:v2", dosim.Behaviour{Unhealthy: true})
@@ -118,6 +119,7 @@ func TestOutageOfWorkerHoldsOnlyItsPool(t *testing.T) {
 	}
 }
 
+//test:tier full (slow)
 func TestMigrationThatBreaksBothReleasesFails(t *testing.T) {
 	runGroup(t, func(c migrationRig) {
 		c.SetContainer("shop:v2", dosim.ContainerBehaviour{ReleaseTime: dosim.Duration(10 * time.Second)})
@@ -130,6 +132,7 @@ func TestMigrationThatBreaksBothReleasesFails(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestSourceAtZeroHoldsWorkerOnlyForItsMigration(t *testing.T) {
 	runMigrations(t, 1, func(c migrationRig) {
 		file, err := os.ReadFile(c.groupFile("v1", linkedWorker))
@@ -149,6 +152,8 @@ func TestSourceAtZeroHoldsWorkerOnlyForItsMigration(t *testing.T) {
 }
 
 // TestSourceGetsTheLastRoomFirst: the worker would otherwise take it, and wait for a source that has none.
+//
+//test:tier full (slow)
 func TestSourceGetsTheLastRoomFirst(t *testing.T) {
 	runMigrations(t, 1, func(c migrationRig) {
 		c.Doproxy("apply", "-f", writeFile(t, "limits: {droplets: 3}\npools:\n- "+linkedWorker+"\n"+
@@ -161,6 +166,7 @@ func TestSourceGetsTheLastRoomFirst(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestLinkedPoolScalesInWhileItAwaitsSource(t *testing.T) {
 	runMigrations(t, 1, func(c migrationRig) {
 		c.Doproxy("apply", "-f", writeFile(t, "limits: {droplets: 4}\npools:\n- "+linkedWorker+"\n"+

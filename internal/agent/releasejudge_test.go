@@ -125,6 +125,7 @@ func TestFailedHealthCheckRestartsMinHealthyTime(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestNewDropletsStayThroughShortOutage(t *testing.T) {
 	runGuarded(t, "min: 2, backend: {hosts: [shop.test], health_path: /health, sticky_cookie: S}", func(c guardRig) {
 		c.Doproxy("deploy", "shop", "shop:v2", "--no-wait")
@@ -138,6 +139,7 @@ func TestNewDropletsStayThroughShortOutage(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestReleaseThatFailsDefaultHealthCheckFailsSoon(t *testing.T) {
 	runGuarded(t, "min: 2, backend: {hosts: [shop.test]}", func(c guardRig) {
 		c.script("shop:v2", dosim.Behaviour{Status: 500, Container: failsAll.Container})
@@ -150,6 +152,7 @@ func TestReleaseThatFailsDefaultHealthCheckFailsSoon(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestClientsOutweighProbes(t *testing.T) {
 	// Probes request /, which fails. Clients and health checks request /cart, which works.
 	failsHome := dosim.Behaviour{ErrorRate: 1, ErrorStatus: 503, HealthPath: "/cart"}
@@ -255,6 +258,7 @@ func TestSharedOutageHoldsTheRollout(t *testing.T) {
 	}
 }
 
+//test:tier full (slow)
 func TestFailuresFromBeforeDoNotBlock(t *testing.T) {
 	for name, every := range map[string]time.Duration{"requests": fiveHertz, "probes": 0} {
 		t.Run(name, func(t *testing.T) {
@@ -268,6 +272,7 @@ func TestFailuresFromBeforeDoNotBlock(t *testing.T) {
 	}
 }
 
+//test:tier full (slow)
 func TestRequireVerified(t *testing.T) {
 	runGuarded(t, "min: 2, rollout: {max_error_rate: 60%}, "+checksHealth, func(c guardRig) {
 		defer c.load(20 * time.Millisecond)()
@@ -286,6 +291,7 @@ func TestRequireVerified(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestRollbackToBrokenReleaseFails(t *testing.T) {
 	for name, every := range map[string]time.Duration{"requests": fiveHertz, "probes": 0} {
 		t.Run(name, func(t *testing.T) {
@@ -305,6 +311,7 @@ func TestRollbackToBrokenReleaseFails(t *testing.T) {
 	}
 }
 
+//test:tier full (slow)
 func TestRollbackThatLeavesSiteDownFails(t *testing.T) {
 	for name, prepare := range map[string]func(c guardRig){
 		"just after a fix": func(c guardRig) {
@@ -349,6 +356,7 @@ func TestRollbackThatLeavesQuietSiteDownFails(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestSecondDeployInheritsOutage(t *testing.T) {
 	runGuarded(t, "min: 2, rollout: {healthy_deadline: 90s}, "+checksHealth, func(c guardRig) {
 		defer c.load(fiveHertz)()
@@ -363,6 +371,7 @@ func TestSecondDeployInheritsOutage(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestRepeatedRollbackJoins(t *testing.T) {
 	runGuarded(t, "min: 2, rollout: {keep_previous: 0s}, "+checksHealth, func(c guardRig) {
 		c.expect(0, "deploy shop shop:v2")
@@ -373,6 +382,7 @@ func TestRepeatedRollbackJoins(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestDeployReusesKeptDroplets(t *testing.T) {
 	for name, keys := range map[string]string{"defaults": "min: 2", "at max": "min: 2, max: 2", "canary": "min: 2, rollout: {canary: {duration: 10s}}"} {
 		t.Run(name, func(t *testing.T) {
@@ -388,6 +398,7 @@ func TestDeployReusesKeptDroplets(t *testing.T) {
 	}
 }
 
+//test:tier full (slow)
 func TestReusedDropletsAreJudged(t *testing.T) {
 	runGuarded(t, "min: 2, "+checksHealth, func(c guardRig) {
 		c.expect(0, "deploy shop shop:v2")
@@ -407,6 +418,7 @@ func TestPoolAtItsMaxKeepsDroplets(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestHistoryHasEachOutcome(t *testing.T) {
 	runGuarded(t, "min: 1, "+checksHealth, func(c guardRig) {
 		c.script("shop:v2", failsAll)

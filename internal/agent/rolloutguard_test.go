@@ -115,6 +115,8 @@ func TestGuardRejectsReleaseThatTimesOut(t *testing.T) {
 }
 
 // TestGuardStopsMidway: a release breaks after it has replaced a droplet.
+//
+//test:tier full (slow)
 func TestGuardStopsMidway(t *testing.T) {
 	runGuarded(t, "min: 4, rollout: {max_surge: 1}, "+checksHealth, func(c guardRig) {
 		defer c.load(100 * time.Millisecond)()
@@ -178,6 +180,8 @@ func TestGuardDoesNotSlowGoodRelease(t *testing.T) {
 }
 
 // TestGuardIgnoresSharedOutage: the database fails just as the new droplets begin to serve.
+//
+//test:tier full (slow)
 func TestGuardIgnoresSharedOutage(t *testing.T) {
 	runGuarded(t, "min: 2, "+checksHealth, func(c guardRig) {
 		defer c.load(100 * time.Millisecond)()
@@ -192,6 +196,8 @@ func TestGuardIgnoresSharedOutage(t *testing.T) {
 }
 
 // Too few requests fail for a rollback, but too many for "Success".
+//
+//test:tier full (slow)
 func TestGuardReportsPartialFailure(t *testing.T) {
 	runGuarded(t, "min: 2, rollout: {max_error_rate: 60%}, "+checksHealth, func(c guardRig) {
 		defer c.load(20 * time.Millisecond)()
@@ -204,6 +210,7 @@ func TestGuardReportsPartialFailure(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestGuardReportsUnverifiedRelease(t *testing.T) {
 	runGuarded(t, "min: 1, backend: {tcp_port: 6379}", func(c guardRig) {
 		c.expect(0, "deploy shop shop:v2", "The release is unverified: it got too few requests")

@@ -47,6 +47,7 @@ func TestRolloutKeysAreStoredAndKept(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestRollbackKeepsRolloutKeys(t *testing.T) {
 	runMigrations(t, 1, func(c migrationRig) {
 		c.expect(0, "apply"+c.rolloutFile("v1", "checks: [{path: /}]"))
@@ -60,6 +61,7 @@ func TestRollbackKeepsRolloutKeys(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestOlderPoolGetsNoErrorRate(t *testing.T) {
 	runMigrations(t, 1, func(c migrationRig) {
 		c.expect(0, "apply"+c.rolloutFile("v1", ""))

@@ -103,6 +103,7 @@ func TestVerdictOfStatusAfterTrafficStops(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestMoveWithoutTraffic(t *testing.T) {
 	runOnCall(t, agenttest.Options{Nodes: 1}, func(c *onCall) {
 		c.applyBlueGreen()
@@ -113,6 +114,7 @@ func TestMoveWithoutTraffic(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestMoveBackToDeadPool(t *testing.T) {
 	runOnCall(t, agenttest.Options{Nodes: 1}, func(c *onCall) {
 		c.Doproxy("apply", "--yes", "-f", c.file(strings.Replace(blueGreen, "min: 1", "min: 0", 1)))
@@ -143,6 +145,7 @@ func TestMoveIntoMaintenance(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestMoveByEditedSplit(t *testing.T) {
 	runOnCall(t, agenttest.Options{Nodes: 1}, func(c *onCall) {
 		text := strings.Replace(blueGreen, "min: 1", "min: 0", 1)

@@ -22,6 +22,8 @@ notifications:
 `
 
 // TestWebhook: events go to a webhook of the settings while leaders crash, a person can test it, and nobody sees its secrets.
+//
+//test:tier full (slow)
 func TestWebhook(t *testing.T) {
 	agenttest.Run(t, agenttest.Options{}, func(c *agenttest.Cluster) {
 		var mu sync.Mutex

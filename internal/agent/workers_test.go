@@ -87,6 +87,7 @@ func TestWorkersFinishTheirJobs(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestWorkerCanary(t *testing.T) {
 	runWithSecrets(t, agenttest.Options{Nodes: 1}, func(c secretRig) {
 		c.SetContainer("app:v1", dosim.ContainerBehaviour{StopTime: dosim.Duration(time.Minute)})
@@ -110,6 +111,7 @@ func TestWorkerCanary(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestWorkerAutoscaling(t *testing.T) {
 	agenttest.Run(t, agenttest.Options{Nodes: 1}, func(c *agenttest.Cluster) {
 		var depth atomic.Int64
@@ -153,6 +155,7 @@ func TestInvalidWorkers(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestAppLogs(t *testing.T) {
 	runWithSecrets(t, agenttest.Options{}, func(c secretRig) {
 		c.SetContainer("app:v1", dosim.ContainerBehaviour{Log: "\x1b[1;32mstarted\x1b[0m \x1b[2J", LogEvery: dosim.Duration(time.Second)})

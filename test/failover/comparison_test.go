@@ -45,6 +45,8 @@ func TestIdlePoolThatFlapsMovesNothing(t *testing.T) {
 }
 
 // TestUnsteadyPeerGetsNoTraffic: the pool has requests, but no peer reaches it for long.
+//
+//test:tier full (slow)
 func TestUnsteadyPeerGetsNoTraffic(t *testing.T) {
 	runSite(t, agenttest.Options{Nodes: 2}, func(s *site) {
 		s.apply(poolFile("api", ""))
@@ -92,6 +94,7 @@ func TestStagedFixMovesNothing(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestStagedChangeAvoidsIneligibleNode(t *testing.T) {
 	runSite(t, agenttest.Options{}, func(s *site) {
 		s.apply(poolFile("api", ""))

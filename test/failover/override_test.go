@@ -52,6 +52,7 @@ func TestForcedRollingRestart(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestForcedFailover(t *testing.T) {
 	runDivided(t, agenttest.Options{}, func(s *site, holder *agenttest.Node) {
 		address, chosen := s.ReservedIP.String(), s.others(holder, s.Leader())[0]
@@ -80,6 +81,8 @@ func TestForcedFailover(t *testing.T) {
 }
 
 // TestOverrideEndsWithItsCause: a later fault is judged as if there had been none.
+//
+//test:tier full (slow)
 func TestOverrideEndsWithItsCause(t *testing.T) {
 	runDivided(t, agenttest.Options{}, func(s *site, holder *agenttest.Node) {
 		chosen := s.others(holder)[0]

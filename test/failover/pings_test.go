@@ -8,6 +8,8 @@ import (
 )
 
 // TestAPIIsTestedOnlyInDoubt: the test starts with a fault, and ends after it.
+//
+//test:tier full (slow)
 func TestAPIIsTestedOnlyInDoubt(t *testing.T) {
 	runSite(t, agenttest.Options{}, func(s *site) {
 		count := func() (sum int64) {

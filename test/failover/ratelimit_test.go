@@ -44,6 +44,7 @@ func (s *site) setDefaultKey() {
 	s.apply(fmt.Sprintf("defaults: {ssh_keys: [%q]}\n", s.addKey("ops")))
 }
 
+//test:tier full (slow)
 func TestAnotherEndpointsLimitHoldsNoFailover(t *testing.T) {
 	for name, path := range map[string]string{"keys": keyList, "droplets": "/v2/droplets"} {
 		t.Run(name, func(t *testing.T) {
@@ -82,6 +83,7 @@ func TestKeyListHoldsNoCreate(t *testing.T) {
 	}
 }
 
+//test:tier full (slow)
 func TestCreatesShareAKeyList(t *testing.T) {
 	var lists atomic.Int32
 	var lastCreate atomic.Value

@@ -48,6 +48,7 @@ func (s *site) timeToMove(from *agenttest.Node) time.Duration {
 	return time.Since(began)
 }
 
+//test:tier full (slow)
 func TestRequestedRestartMovesNothing(t *testing.T) {
 	runRestarts(t, func(s *site, holder *agenttest.Node) {
 		for _, delays := range []agenttest.StartDelays{
@@ -79,6 +80,7 @@ func TestRestartNeedsOnePeer(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestDeathDuringRestart(t *testing.T) {
 	for name, death := range map[string]struct {
 		begin  func(*agenttest.Node)
@@ -111,6 +113,8 @@ func TestDeathDuringRestart(t *testing.T) {
 func stopHAProxy(n *agenttest.Node) { n.HAProxy.SetRunning(false) }
 
 // TestRestartThatNeverEnds: another leader does not begin the time again.
+//
+//test:tier full (slow)
 func TestRestartThatNeverEnds(t *testing.T) {
 	runRestarts(t, func(s *site, holder *agenttest.Node) {
 		holder.SetStartDelays(agenttest.StartDelays{Agent: time.Hour})
@@ -131,6 +135,8 @@ func TestRestartThatNeverEnds(t *testing.T) {
 }
 
 // TestUnrequestedRestartIsAFailure: a request excuses no later absence.
+//
+//test:tier full (slow)
 func TestUnrequestedRestartIsAFailure(t *testing.T) {
 	runRestarts(t, func(s *site, holder *agenttest.Node) {
 		s.Doproxy("node", "restart", holder.Name, "--yes")

@@ -86,6 +86,7 @@ func TestCutOffNodeStaysOutWithoutWitness(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestLeaderWithoutAPIHandsOver(t *testing.T) {
 	runSite(t, agenttest.Options{}, func(s *site) {
 		leader := s.Leader()
@@ -101,6 +102,7 @@ func TestLeaderWithoutAPIHandsOver(t *testing.T) {
 	})
 }
 
+//test:tier full (slow)
 func TestLeaderWithoutAPIKeepsItsTraffic(t *testing.T) {
 	runSite(t, agenttest.Options{}, func(s *site) {
 		leader := s.Leader()
@@ -158,6 +160,8 @@ func TestHandingBackForFailover(t *testing.T) {
 }
 
 // TestFewerSignsMoveNothing: each case has one or two of the three signs.
+//
+//test:tier full (slow)
 func TestFewerSignsMoveNothing(t *testing.T) {
 	setFault := func(s *site, f dosim.Fault) {
 		if _, err := s.Cloud.SetFault(s.Context(), f); err != nil {
@@ -213,6 +217,8 @@ func TestClosedAddressIsReported(t *testing.T) {
 }
 
 // TestCutOffBehindFirewall: peers never connect there, so the other two signs decide.
+//
+//test:tier full (slow)
 func TestCutOffBehindFirewall(t *testing.T) {
 	runSite(t, agenttest.Options{}, func(s *site) {
 		for _, n := range s.Nodes {

@@ -81,6 +81,7 @@ func forRates(t *testing.T, pools string, test func(s site)) {
 	}
 }
 
+//test:tier core
 func TestPageOfABreakingMigrationLetsTheRolloutFinish(t *testing.T) {
 	run(t, shop("min: 2, rollout: {min_healthy_time: 1m}"), func(s site) {
 		defer s.startVisitors(5)()

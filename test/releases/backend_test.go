@@ -25,6 +25,7 @@ func (s site) sendBackend(backend *pb.Backend, mask ...string) string {
 	return res.GetOperation()
 }
 
+//test:tier core
 func TestRevertedBackendFailsOnlyTheCallsThatAskedForIt(t *testing.T) {
 	runWith(t, agenttest.Options{Nodes: 2}, shop("min: 1"), func(s site) {
 		for _, n := range s.Nodes {

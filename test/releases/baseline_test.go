@@ -31,6 +31,8 @@ func TestErrorsOfAnEarlierAttemptExcuseNoRelease(t *testing.T) {
 }
 
 // The pool fails half of its requests throughout. In one order, round robin sends all of those to the new droplet.
+//
+//test:tier core
 func TestFailuresThatMoveToTheOnlyNewDropletAreNoOutage(t *testing.T) {
 	for name, paths := range map[string][]string{"page first": {"/", "/widget"}, "widget first": {"/widget", "/"}} {
 		t.Run(name, func(t *testing.T) {

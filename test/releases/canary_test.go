@@ -9,6 +9,7 @@ import (
 	"github.com/doproxy/doproxy/cloud/dosim"
 )
 
+//test:tier core
 func TestFixIsNotRolledBackForBeingSlowerThanErrors(t *testing.T) {
 	run(t, shop(withCanary), func(s site) {
 		s.script("shop", "v1", failsAll)
@@ -73,7 +74,6 @@ func TestPausedPoolKeepsCanaryThatFails(t *testing.T) {
 	})
 }
 
-//test:tier full (slow)
 func TestResumeJudgesFailedReleaseAgain(t *testing.T) {
 	const canary = "min: 2, rollout: {canary: {duration: 30s}}"
 	for name, tc := range map[string]struct {

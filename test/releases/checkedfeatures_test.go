@@ -29,6 +29,8 @@ func (s site) wantRolloutKeys(pool, checks string, rate float64) {
 }
 
 // The application redirects plain HTTP too, so a check passes only as a request that came over HTTPS.
+//
+//test:tier core
 func TestRolloutKeysWithHTTPSOnly(t *testing.T) {
 	file := overHTTPS(strings.Replace(shop(checksAndLimit), "/health", "/orders", 1))
 

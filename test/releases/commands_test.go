@@ -24,6 +24,7 @@ const withJobAndSplit = `- name: shop
 - {name: green, min: 1, backend: {target_only: true, health_path: /health}, template: {tags: [is-green], container: {image: 'shop:v1', port: 8080}}}
 `
 
+//test:tier core
 func TestJobResultOutlivesItsHistory(t *testing.T) {
 	run(t, withJobAndSplit, func(s site) {
 		s.script("shop", "v1", dosim.Behaviour{Container: dosim.ContainerBehaviour{JobTime: dosim.Duration(5 * time.Second)}})

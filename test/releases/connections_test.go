@@ -30,6 +30,7 @@ func TestWorkerThatCannotReachItsQueueReplacesNone(t *testing.T) {
 	})
 }
 
+//test:tier core
 func TestSingleCopyWorkerMustConnect(t *testing.T) {
 	single := strings.Replace(worker("v1", "command: [work]"), "min: 1", "min: 1, rollout: {max_surge: 0, max_unavailable: 1}", 1)
 	run(t, single, func(s site) {
@@ -43,7 +44,6 @@ func TestSingleCopyWorkerMustConnect(t *testing.T) {
 	})
 }
 
-//test:tier full (slow)
 func TestQueueOutageDecidesNoRelease(t *testing.T) {
 	for name, test := range map[string]struct {
 		next    time.Duration
@@ -70,7 +70,6 @@ func TestQueueOutageDecidesNoRelease(t *testing.T) {
 	}
 }
 
-//test:tier full (slow)
 func TestResumedWorkerMustStillConnect(t *testing.T) {
 	run(t, worker("v1", "command: [work]"), func(s site) {
 		s.script("jobs", "v2", connectsAfter(neverConnects))
@@ -86,7 +85,6 @@ func TestResumedWorkerMustStillConnect(t *testing.T) {
 	})
 }
 
-//test:tier full (slow)
 func TestConnectionsNeedAComparison(t *testing.T) {
 	for name, test := range map[string]struct {
 		old, next dosim.Behaviour

@@ -6,6 +6,7 @@ import (
 	"time"
 )
 
+//test:tier core
 func TestDeployToAPoolThatIsDownReportsItsFailingCheck(t *testing.T) {
 	run(t, checking("/orders"), func(s site) {
 		s.script("shop", "v1", failsBesideHome)

@@ -31,6 +31,7 @@ func TestEarlierProblemHoldsNothingUp(t *testing.T) {
 	}
 }
 
+//test:tier core
 func TestBlockedRouteHoldsNoRolloutUp(t *testing.T) {
 	run(t, shop("min: 1"), func(s site) {
 		s.script("next", "v2", failsAll)

@@ -34,6 +34,7 @@ func (f firstFile) prints(want int, text string, args ...string) string {
 	return out + errs
 }
 
+//test:tier core
 func TestVolumesAreNotKept(t *testing.T) {
 	runFirstFile(t, func(f firstFile) {
 		f.Registry.Push("shop:v1", registrysim.Image{Volumes: []string{"/var/www/html", "/tmp"}})

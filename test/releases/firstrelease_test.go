@@ -32,6 +32,7 @@ func withoutMigration(pool string) string {
 	return strings.Replace(pool, ", release_command: [migrate]", "", 1)
 }
 
+//test:tier core
 func TestBrokenFirstReleaseIsUnverified(t *testing.T) {
 	for name, backend := range map[string]string{"plain": "backend: {", "https_only": "backend: {https_only: true, "} {
 		t.Run(name, func(t *testing.T) {

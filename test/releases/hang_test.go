@@ -104,6 +104,7 @@ const ownerOfShop = `
    backend: {hosts: [blue.test], health_path: /health, split: [{pool: shop, weight: 0}]}}
 `
 
+//test:tier core
 func TestShiftWaitsForOpenRequests(t *testing.T) {
 	for path, exit := range map[string]int{"/orders": 1, "/slow?ms=25000": 0} {
 		t.Run(path, func(t *testing.T) {

@@ -54,6 +54,7 @@ func (s site) status() string {
 	return output
 }
 
+//test:tier core
 func TestWorkerThatTakesNoJobsReplacesNone(t *testing.T) {
 	run(t, checkedWorkers("v1", "min: 2"), func(s site) {
 		s.script("jobs", "v2", takesNoJobs)

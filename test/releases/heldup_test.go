@@ -4,6 +4,7 @@ import (
 	"testing"
 )
 
+//test:tier core
 func TestHeldRouteMoveHasOneDeadlineAndTheCurrentCheck(t *testing.T) {
 	run(t, shop("min: 1"), func(s site) {
 		s.script("next", "v1", failsAll)

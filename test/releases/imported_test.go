@@ -5,6 +5,7 @@ import (
 	"testing"
 )
 
+//test:tier core
 func TestNewTemplateSaysThatImportedDropletsStay(t *testing.T) {
 	pool := func(userData string) string {
 		return "- {name: old, backend: {hosts: [old.test], port: 8080}, " +

@@ -10,7 +10,6 @@ import (
 	"github.com/doproxy/doproxy/cloud/dosim"
 )
 
-//test:tier full (slow)
 func TestWorkerThatFailsAfterSuccessFailsAlone(t *testing.T) {
 	for name, secret := range map[string]string{"deploy": "original", "later secret": "rotated"} {
 		t.Run(name, func(t *testing.T) {
@@ -34,6 +33,7 @@ func TestWorkerThatFailsAfterSuccessFailsAlone(t *testing.T) {
 	}
 }
 
+//test:tier core
 func TestWorkerStartsOnlyAfterSourcePassesHealthCheck(t *testing.T) {
 	run(t, shop("min: 2")+jobs("min: 1"), func(s site) {
 		s.script("shop", "v2", dosim.Behaviour{Status: http.StatusInternalServerError, Slow: dosim.Duration(400 * time.Millisecond)})
@@ -49,7 +49,6 @@ func TestWorkerStartsOnlyAfterSourcePassesHealthCheck(t *testing.T) {
 	})
 }
 
-//test:tier full (slow)
 func TestWorkerWakesWithTheReleaseThatItsSourceServes(t *testing.T) {
 	const prometheus = "127.0.0.9:9090" // on the cluster's network in memory
 	worker := jobs("min: 0, max: 3, autoscaling: {mode: on, idle_timeout: 1m, " +

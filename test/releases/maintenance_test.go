@@ -26,6 +26,7 @@ func TestMaintenanceOffJudgesAReleaseFromMeanwhile(t *testing.T) {
 	}
 }
 
+//test:tier core
 func TestNewSecretNamesTheVariableThatItOverrides(t *testing.T) {
 	run(t, "- {name: shop, min: 1, backend: {hosts: [shop.test]}, template: {container: {image: 'shop:v1', env: {MODE: live}}}}\n", func(s site) {
 		s.expect(0, "deploy shop shop:v1 --secrets-file "+s.file("MODE=sandbox-mode-1\n"), "a secret overrides MODE")

@@ -71,6 +71,7 @@ func TestFailedCheckCanBeCorrectedOrRemoved(t *testing.T) {
 	}
 }
 
+//test:tier core
 func TestFailedCheckOnlyWarnsLaterChanges(t *testing.T) {
 	runWithHomeOnly(t, func(s site) {
 		pool := checking("/orders")

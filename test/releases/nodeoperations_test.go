@@ -9,6 +9,7 @@ import (
 	"github.com/doproxy/doproxy/test/agenttest"
 )
 
+//test:tier core
 func TestOperationsOutliveTheNodeThatTookThem(t *testing.T) {
 	options := agenttest.Options{Launched: true, ReservedIP: true, Supervisor: "systemd"}
 	runWith(t, options, shop("min: 1")+"load_balancers: {count: 3}\n", func(s site) {

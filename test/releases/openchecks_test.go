@@ -32,6 +32,7 @@ func TestEndOfMaintenanceRunsTheChecksThatCouldNotRun(t *testing.T) {
 	}
 }
 
+//test:tier core
 func TestEndOfMaintenanceRunsTheChecksOfAFirstRelease(t *testing.T) {
 	runEmpty(t, 1, failsBesideHome, func(s site) {
 		s.expect(0, s.applying(withMaintenance(checking("/orders"))))

@@ -153,6 +153,7 @@ func TestEveryWaitForReleaseHasOneResultThatStays(t *testing.T) {
 	}
 }
 
+//test:tier core
 func TestUnfinishedReleases(t *testing.T) {
 	run(t, shop("min: 1"), func(s site) {
 		first := s.sendDeploy("v2", false)

@@ -45,6 +45,7 @@ func (s site) wantNotifications(p *pager, want int) {
 	}
 }
 
+//test:tier core
 func TestFewFailuresAtOnePathAreAWarning(t *testing.T) {
 	run(t, shop("min: 2"), func(s site) {
 		p := s.startPager(pagerDuty)

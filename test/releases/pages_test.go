@@ -106,6 +106,7 @@ func (s site) wantMatch(what, got, pattern string) {
 	}
 }
 
+//test:tier core
 func TestPageHasEffectCauseAndOneFix(t *testing.T) {
 	run(t, shop("min: 1"), func(s site) {
 		p := s.startPager(slack)

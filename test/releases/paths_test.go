@@ -8,6 +8,7 @@ import (
 	"github.com/doproxy/doproxy/cloud/dosim"
 )
 
+//test:tier core
 func TestPageNamesFailingPathsWithoutTheirSecrets(t *testing.T) {
 	run(t, shop("min: 2"), func(s site) {
 		pager := s.startPager(alertmanager)

@@ -6,6 +6,8 @@ import (
 )
 
 // TestMissingPeeringRoutes: the pool says that the VPCs are peered, but the load balancer's packets do not arrive.
+//
+//test:tier core
 func TestMissingPeeringRoutes(t *testing.T) {
 	const fix = "systemd-networkd"
 	for name, template := range map[string]string{"container": "container: {image: shop}", "image": "size: s-1vcpu-1gb, image: debian-13-x64"} {

@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
+//test:tier core
 func TestPipelineNeedsNoSecretFiles(t *testing.T) {
 	folder := t.TempDir()
 	write := func(name, text string) string {

@@ -74,6 +74,7 @@ func TestBlockedRouteMovesAfterARepair(t *testing.T) {
 	}
 }
 
+//test:tier core
 func TestBlockedRouteOutlastsAnOutageAndALeader(t *testing.T) {
 	runWith(t, agenttest.Options{Nodes: 2}, shop("min: 1"), func(s site) {
 		s.script("next", "v2", failsAll)

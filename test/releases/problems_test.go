@@ -63,6 +63,7 @@ func (s site) wantCards(path string, want ...[]string) {
 	s.wantTexts("the page "+path, cards, want...)
 }
 
+//test:tier core
 func TestFailedRolloutIsOneProblemEverywhere(t *testing.T) {
 	run(t, shop("min: 2"), func(s site) {
 		s.script("shop", "v2", crashes)

@@ -79,6 +79,7 @@ func TestApplicationMayBecomeReadyAfterItsHealthCheck(t *testing.T) {
 	}
 }
 
+//test:tier core
 func TestReleaseThatNeverBecomesReadyGetsNoClientOnAnIdleSite(t *testing.T) {
 	run(t, shop("min: 2"), func(s site) {
 		s.script("shop", "v2", notReady)

@@ -113,6 +113,7 @@ func TestRedirectWaitsWhileTheNewNameIsRejected(t *testing.T) {
 	}
 }
 
+//test:tier core
 func TestSwapKeepsItsRedirectWhileTheNewNameIsRejected(t *testing.T) {
 	runRename(t, 3, beforeSwap, func(s site) {
 		s.withVisitors(func() {

@@ -9,6 +9,7 @@ import (
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
+//test:tier core
 func TestRepeatedDeployOfAnOutageFailsUntilRequestsSucceed(t *testing.T) {
 	run(t, shop("min: 2"), func(s site) {
 		s.script("shop", "v2", failsAll)

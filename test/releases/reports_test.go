@@ -7,6 +7,7 @@ import (
 	"github.com/doproxy/doproxy/cloud/dosim"
 )
 
+//test:tier core
 func TestSecretThatJoinsCanaryReportsItsRollback(t *testing.T) {
 	run(t, shop(withCanary), func(s site) {
 		s.expect(0, "deploy shop shop:v2 --no-wait")
@@ -67,7 +68,6 @@ func TestReleaseThatNoDropletHasShownIsUnverified(t *testing.T) {
 	})
 }
 
-//test:tier full (slow)
 func TestHistoryNamesPromotion(t *testing.T) {
 	const promoted = "promoted without a verdict"
 	for name, wait := range map[string]time.Duration{"while it boots": time.Second, "while it serves": time.Minute, "late": 5 * time.Minute} {

@@ -13,6 +13,7 @@ import (
 	"github.com/doproxy/doproxy/cloud/dosim"
 )
 
+//test:tier core
 func TestOnlyAdminRollsBackAccessToDroplets(t *testing.T) {
 	key, err := ssh.NewPublicKey(ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)).Public())
 	if err != nil {

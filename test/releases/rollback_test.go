@@ -10,7 +10,6 @@ import (
 	"github.com/doproxy/doproxy/test/agenttest"
 )
 
-//test:tier full (slow)
 func TestRollbackRestoresNoUnprovenReplacement(t *testing.T) {
 	run(t, shop("min: 2, policy: {max_age: 1h}"), func(s site) {
 		s.check(s.Cloud.NextCreates(s.Context(), 2, failsAll))
@@ -47,7 +46,6 @@ func runInFullAccount(t *testing.T, test func(s site)) {
 	})
 }
 
-//test:tier full (slow)
 func TestRollbackInFullAccountNamesTheRemedy(t *testing.T) {
 	runInFullAccount(t, func(s site) {
 		if output, _ := s.try("rollback shop --timeout 2m"); !strings.Contains(output, "max_unavailable") {
@@ -57,7 +55,6 @@ func TestRollbackInFullAccountNamesTheRemedy(t *testing.T) {
 	})
 }
 
-//test:tier full (slow)
 func TestMaxUnavailableMakesRoomInFullAccount(t *testing.T) {
 	runInFullAccount(t, func(s site) {
 		s.expect(0, "rollback shop --no-wait")

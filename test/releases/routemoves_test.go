@@ -26,6 +26,8 @@ const (
 )
 
 // A probe would keep the preview host on the pool that serves production.
+//
+//test:tier core
 func TestSwapAwayFromAFailingPoolIsImmediate(t *testing.T) {
 	run(t, routed("shop", "hosts: [preview.test]", "min: 1")+routed("next", "hosts: [shop.test]", "min: 1"), func(s site) {
 		s.script("next", "v1", failsAll)

@@ -1,5 +1,6 @@
 // Package releases_test deploys and rolls back in simulated time. It judges by what clients get, what runs and what is bought.
 //
+//test:tier full (but for a sample)
 //test:schedule background
 package releases_test
 

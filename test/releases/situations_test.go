@@ -51,6 +51,7 @@ func deployIn(situation string, rate float64) scorecard.Run {
 	return scorecard.Run{Situation: scorecard.Find(situation), Kind: scorecard.Deploy, Rate: rate, Seed: 1}
 }
 
+//test:tier core
 func TestAPIWithoutHomePageNeedsACheck(t *testing.T) {
 	run := deployIn("API gives 500, home page is 404", 0)
 	t.Run("without one", func(t *testing.T) {

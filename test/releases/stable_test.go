@@ -20,7 +20,6 @@ func (s site) holdRequests() (end func()) {
 	return cancel
 }
 
-//test:tier full (slow)
 func TestCanaryDuringDrainKeepsTheReleaseThatServes(t *testing.T) {
 	run(t, shop(withCanary), func(s site) {
 		endRequests := s.holdRequests()
@@ -43,6 +42,7 @@ func TestCanaryDuringDrainKeepsTheReleaseThatServes(t *testing.T) {
 	})
 }
 
+//test:tier core
 func TestBadDeployWhileAllDropletsDrainIsRolledBack(t *testing.T) {
 	run(t, shop("min: 2"), func(s site) {
 		endRequests := s.holdRequests()

@@ -24,6 +24,7 @@ func (s site) wantWithout(output, part string) {
 	}
 }
 
+//test:tier core
 func TestRollbackSkipsReleaseThatFailedRequests(t *testing.T) {
 	run(t, shop("min: 2, rollout: {max_error_rate: 60%}"), func(s site) {
 		defer s.StartClients("shop").Stop()

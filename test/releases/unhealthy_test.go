@@ -7,6 +7,7 @@ import (
 	"github.com/doproxy/doproxy/cloud/dosim"
 )
 
+//test:tier core
 func TestReleaseThatDoesNotStartTakesNoPlace(t *testing.T) {
 	run(t, shop("min: 2"), func(s site) {
 		s.script("shop", "v2", dosim.Behaviour{Unhealthy: true})
@@ -31,7 +32,6 @@ func TestSourceStaysAwakeWhileWorkerWaits(t *testing.T) {
 	})
 }
 
-//test:tier full (slow)
 func TestAdviceNamesWorkingReleaseThatWasRolledBack(t *testing.T) {
 	run(t, shop("min: 2"), func(s site) {
 		defer s.StartClients("shop").Stop()

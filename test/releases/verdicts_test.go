@@ -45,6 +45,8 @@ func TestErrorRateDecidesARelease(t *testing.T) {
 }
 
 // Every third request to the new droplet succeeds, so its failures form no long streak.
+//
+//test:tier core
 func TestFewGoodResponsesDoNotSaveABrokenAPI(t *testing.T) {
 	run(t, checkedAtHome("min: 1"), func(s site) {
 		s.script("shop", "v2", failsBesideHome)

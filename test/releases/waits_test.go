@@ -19,6 +19,7 @@ func (s site) wantLines(output, pattern string, want int) {
 	}
 }
 
+//test:tier core
 func TestPipedDeployNamesItsWaitAndItsEvidence(t *testing.T) {
 	run(t, shop("min: 2"), func(s site) {
 		defer s.StartClients("shop").Stop()

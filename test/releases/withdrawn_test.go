@@ -43,6 +43,8 @@ func TestWithdrawnSecretsOutliveKeyRotationAndRestore(t *testing.T) {
 }
 
 // A colleague's older secrets file also reaches the cluster through `secret set -f` and `deploy --secrets-file`.
+//
+//test:tier core
 func TestWithdrawnSecretIsNamedWhenACommandSetsIt(t *testing.T) {
 	const warning = "brings back an earlier version of secret DB"
 	run(t, shop("min: 1"), func(s site) {

@@ -228,12 +228,10 @@ func (m *team) wantCells(got, want map[string]string) {
 	}
 }
 
-//test:tier full (slow)
 func TestWithdrawnCredentialsAfterOneChange(t *testing.T) {
 	checkTable(t, func(*team) {})
 }
 
-//test:tier full (slow)
 func TestWithdrawnCredentialsAfterTwoChanges(t *testing.T) {
 	checkTable(t, func(m *team) {
 		m.beginWithdrawal("v1")

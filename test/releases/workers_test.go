@@ -39,6 +39,7 @@ func (s site) wantNone(output string, parts ...string) {
 	}
 }
 
+//test:tier core
 func TestDeploySaysThatItKilledAWorker(t *testing.T) {
 	run(t, shop("min: 1")+jobs("min: 1, policy: {drain_deadline: 1m}"), func(s site) {
 		s.script("jobs", "v1", dosim.Behaviour{Container: dosim.ContainerBehaviour{IgnoredSignal: "SIGTERM"}})
@@ -51,7 +52,6 @@ func TestDeploySaysThatItKilledAWorker(t *testing.T) {
 	})
 }
 
-//test:tier full (slow)
 func TestKilledWebContainerIsReportedForAnHour(t *testing.T) {
 	ignores := dosim.Behaviour{Container: dosim.ContainerBehaviour{IgnoredSignal: "SIGTERM"}}
 	for name, test := range map[string]struct {
@@ -119,7 +119,6 @@ func TestWorkerThatFreesItsMemoryIsDeployed(t *testing.T) {
 	})
 }
 
-//test:tier full (slow)
 func TestCleanExitsNeedAComparison(t *testing.T) {
 	recycles := exitsAfter(7*time.Second, "Ship DONE")
 	for name, test := range map[string]struct {

@@ -6,6 +6,7 @@ import (
 	"time"
 )
 
+//test:tier full (slow)
 func TestEarlyExitsGetTimeToEnd(t *testing.T) {
 	const maxDelay = time.Minute // a crash loop must not hold the command until the boot deadline
 

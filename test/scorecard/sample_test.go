@@ -36,6 +36,7 @@ var sample = []struct {
 	{"pool hangs, clients request orders", []Kind{NoChange}, []float64{1}},
 }
 
+//test:tier full (slow)
 func TestSample(t *testing.T) {
 	for _, row := range sample {
 		for _, kind := range row.kinds {

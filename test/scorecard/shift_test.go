@@ -32,6 +32,7 @@ func shiftWithCheck(s *site) int {
 	return s.doproxy("traffic", "shop", "next=100")
 }
 
+//test:tier full (slow)
 func TestShiftIsJudged(t *testing.T) {
 	outage := func(until time.Duration) []Rule { return []Rule{{From: 8 * time.Second, Until: until, Status: 500}} }
 	brokenAPI := Rule{Path: "/api", Status: 500}

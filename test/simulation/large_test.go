@@ -23,6 +23,8 @@ var (
 )
 
 // TestLargeCluster: what one droplet more, one less, and a minute of rest take does not grow with the number of pools and droplets.
+//
+//test:tier full (slow)
 func TestLargeCluster(t *testing.T) {
 	small, large := measureCluster(t, *nodes, 4, 5), measureCluster(t, *nodes, *pools, *droplets)
 	for step, least := range small {
