@@ -201,6 +201,8 @@ func (x *texts) left() int {
 
 // TestOrders gets certificates for a name and for one with a star, although the authority refuses every third nonce, and renews one that
 // lives for seconds.
+//
+//test:tier full (slow)
 func TestOrders(t *testing.T) {
 	need.Time(t)
 	t.Parallel()

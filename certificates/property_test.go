@@ -137,6 +137,8 @@ func TestManyLivesOfCertificates(t *testing.T) {
 }
 
 // TestManyNames gets certificates for 500 names within Let's Encrypt's limits, which take some hours.
+//
+//test:tier full (slow)
 func TestManyNames(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it takes long under the race detector, where the other tests of its world run")

@@ -149,6 +149,8 @@ func (p *crashingProcess) Processes(ctx context.Context) (runtime.Processes, err
 
 // An agent that crashes at any step of a change leaves HAProxy, and the file with which it
 // would start again, as they were before the change or as they are after it.
+//
+//test:tier full (slow)
 func TestCrashLeavesOneStateOrTheOther(t *testing.T) {
 	for _, c := range []struct {
 		name       string

@@ -7,6 +7,8 @@ import (
 )
 
 // TestFrozenHAProxyHasFailed: the agent did not start this HAProxy, as under systemd. A state of "starting" would page nobody.
+//
+//test:tier full (slow)
 func TestFrozenHAProxyHasFailed(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

@@ -106,6 +106,8 @@ func (h *gateHistory) checkClients() {
 }
 
 // After any sequence of changes, a killed HAProxy starts without the agent's help, and serves the last accepted version of each item.
+//
+//test:tier full (slow)
 func TestGateProperty(t *testing.T) {
 	t.Parallel()
 	for seed := range *gateSeeds {

@@ -481,6 +481,8 @@ func TestManyNames(t *testing.T) {
 
 // TestCrashWhileLoadingCertificates: an agent is killed at any moment while it loads certificates, HAProxy is killed too, and starts again with
 // those that it had. The next agent brings the rest.
+//
+//test:tier full (slow)
 func TestCrashWhileLoadingCertificates(t *testing.T) {
 	t.Parallel()
 	for i := range 12 {

@@ -14,6 +14,8 @@ import (
 )
 
 // TestOverloadedAppKeepsItsRequests: an application that misses its health checks while it works off a backlog is not hung.
+//
+//test:tier full (slow)
 func TestOverloadedAppKeepsItsRequests(t *testing.T) {
 	t.Parallel()
 	const backlog = 100

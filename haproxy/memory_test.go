@@ -107,6 +107,8 @@ func TestMemoryOverloadQueues(t *testing.T) {
 }
 
 // Reloads in quick succession, each with two new WebSockets, spare the oldest worker, which has three.
+//
+//test:tier full (slow)
 func TestMemoryCapsOldWorkers(t *testing.T) {
 	t.Parallel()
 	const limit, reloads = 2, 8

@@ -41,6 +41,8 @@ func (p optionPair) String() string {
 }
 
 // TestOptionPairs: with real HAProxy each option of a pair does what the manual says, or apply rejects or warns of the pair.
+//
+//test:tier full (slow)
 func TestOptionPairs(t *testing.T) {
 	t.Parallel()
 	var pairs []optionPair
@@ -64,6 +66,8 @@ func TestOptionPairs(t *testing.T) {
 }
 
 // TestEachOption: every option works alone, so that a rejection of a pair is about the combination. A new option must be added.
+//
+//test:tier full (slow)
 func TestEachOption(t *testing.T) {
 	t.Parallel()
 	// Every scene sets the first four. The others decide weights, addresses and failover, not what happens to a request.

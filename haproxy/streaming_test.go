@@ -253,6 +253,8 @@ func TestClientLeaves(t *testing.T) {
 }
 
 // TestTimeoutsOfRules: each timeout applies to its path alone. HAProxy 2.6 ignores that for clients, of which apply warns.
+//
+//test:tier full (slow)
 func TestTimeoutsOfRules(t *testing.T) {
 	t.Parallel()
 	const short, pause, long = 700 * time.Millisecond, 2500 * time.Millisecond, inventory.Duration(time.Minute)

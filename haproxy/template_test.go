@@ -59,6 +59,8 @@ func newTLSApp(t testing.TB, name string) *app {
 
 // Servers that come later are what a reload of the file would make of them: added
 // at run time where that is the same, and by a reload elsewhere.
+//
+//test:tier full (slow)
 func TestAddedServersAreAsInTheFile(t *testing.T) {
 	t.Parallel()
 	up := func(h haproxy.ServerHealth) error {

@@ -52,6 +52,8 @@ const uploadsPerCell = 3
 
 // TestUploads is the matrix of clients, bodies and what an application does with them. Each cell checks what the client got, its next
 // request, another visitor's request, how often the application ran the upload, and what was counted.
+//
+//test:tier full (slow)
 func TestUploads(t *testing.T) {
 	t.Parallel()
 	runUploadMatrix(t, startGoServer)

@@ -93,6 +93,7 @@ func TestHealthCommandKeepsArgumentsAndLimitsOutput(t *testing.T) {
 	d.await(func(unit.Status) bool { return d.read("argument") == awkwardText })
 }
 
+//test:tier full (slow)
 func TestHungHealthCommandLeavesNoProcess(t *testing.T) {
 	t.Parallel()
 	const script = `[ -e pids ] && exec sleep 1000; echo $$ >>pids; (setsid env -i "$ROOT/bin/sleep" 1000 & echo $! >>pids); sleep 1000`
@@ -116,6 +117,7 @@ func TestHungHealthCommandLeavesNoProcess(t *testing.T) {
 	}
 }
 
+//test:tier full (slow)
 func TestUnhealthyWorkerRestartsOnce(t *testing.T) {
 	t.Parallel()
 	d := newCheckedWorker(t, shell(checksFile))

@@ -105,6 +105,7 @@ func (d *droplet) run(command []string) (session *exec.Cmd, stdin io.Writer, lin
 	return session, stdin, line
 }
 
+//test:tier full (slow)
 func TestOneOffCommands(t *testing.T) {
 	t.Parallel()
 	d := newDroplet(t, unit.Config{Command: shell("exec sleep 600"), Secrets: map[string]string{"A": "hunter22"}})

@@ -35,6 +35,7 @@ func TestUnitRunsSetupScriptOnceWithItsSecrets(t *testing.T) {
 	}
 }
 
+//test:tier full (slow)
 func TestUnitWaitsForCloudInitOnlyWithSetupScript(t *testing.T) {
 	t.Parallel()
 	early := newDroplet(t, unit.Config{Command: shell("echo up; sleep 600"), Scripts: &unit.Scripts{Shutdown: "true"}})
@@ -94,6 +95,7 @@ func TestUnitFailsWhenAptKeepsFailing(t *testing.T) {
 // agent is a background process that logs once the file `later` exists, and ends with the test's folder.
 const agent = `(cd "$ROOT"; while [ -e config ]; do [ ! -e later ] || { echo out; echo "error $TOKEN" >&2; echo alive; exit; }; sleep 0.05; done) &`
 
+//test:tier full (slow)
 func TestUnitLeavesBackgroundProcessOfSetupScriptRunning(t *testing.T) {
 	t.Parallel()
 	d := newDroplet(t, unit.Config{

@@ -14,6 +14,7 @@ import (
 
 const awkwardText = " a,b 'c' \"d\" $(e) `f` $PORT %h {{ g }} \\n é\r\n#cloud-config\n"
 
+//test:tier full (slow)
 func TestUnitExplainsAndRetriesItsBoot(t *testing.T) {
 	t.Parallel()
 	d := newDroplet(t, unit.Config{
@@ -195,6 +196,7 @@ func TestUnitMasksSecrets(t *testing.T) {
 	}
 }
 
+//test:tier full (slow)
 func TestUnitBoundsAndPagesLogs(t *testing.T) {
 	t.Parallel()
 	const lines = 30_000

@@ -14,6 +14,7 @@ import (
 // recycles runs for longer than the driver's STEADY_RUN, unless the file hurry exists, and then exits with 0.
 const recycles = "echo working; [ -e hurry ] || sleep 1.1; echo done"
 
+//test:tier full (slow)
 func TestWorkerStaysHealthyThroughCleanExits(t *testing.T) {
 	t.Parallel()
 	d := newDroplet(t, unit.Config{IsWorker: true, Command: shell(recycles)})
@@ -114,6 +115,7 @@ func TestDaemonIsStoppedAfterTheCommand(t *testing.T) {
 	}
 }
 
+//test:tier full (slow)
 func TestServerIsStoppedAfterTheProcessesThatFollowIt(t *testing.T) {
 	t.Parallel()
 	const server = `import os, signal, socket, sys, time
@@ -154,6 +156,7 @@ func TestKillEndsTheWaitForADaemon(t *testing.T) {
 	d.awaitState(unit.Stopped)
 }
 
+//test:tier full (slow)
 func TestWorkerReportsItsConnection(t *testing.T) {
 	t.Parallel()
 	const (

@@ -150,6 +150,7 @@ func TestStoreWithPasswords(t *testing.T) {
 // TestTokenEnds: a token whose life is over is replaced, for calls, leases and
 // watches, and so is one that etcd forgot.
 //
+//test:tier full (slow)
 //test:schedule alone (its lease and its tokens last two seconds)
 //test:race
 func TestTokenEnds(t *testing.T) {

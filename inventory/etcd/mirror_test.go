@@ -161,6 +161,8 @@ func (g *gated) Watch(ctx context.Context, prefix string, after inventory.Revisi
 
 // One of three members dies, or freezes with its connections open: reads,
 // writes, leases and the mirror go on.
+//
+//test:tier full (slow)
 func TestAMemberIsLost(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {

@@ -18,6 +18,8 @@ import (
 
 // TestReadOnly: an etcd that can be read and takes no changes is known as such, in
 // its own words, without anybody writing; and known as repaired.
+//
+//test:tier full (slow)
 func TestReadOnly(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {

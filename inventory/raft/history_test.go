@@ -301,6 +301,8 @@ func (f *follower) agrees(l inventory.Listing) error {
 // TestHistories: whatever happens to members, what clients saw is what one store
 // could have shown them, and every watch folds to what is there in the end. Members that
 // end in other ways are those of TestKilled.
+//
+//test:tier full (slow)
 func TestHistories(t *testing.T) {
 	t.Parallel()
 	days := map[string]func(*workload, int){
@@ -363,6 +365,7 @@ func TestHistories(t *testing.T) {
 // TestTermsDoNotOverlap: whatever happens, at most one node may act at a time,
 // and a fence of an earlier term never holds in a later one.
 //
+//test:tier full (slow)
 //test:race
 func TestTermsDoNotOverlap(t *testing.T) {
 	t.Parallel()

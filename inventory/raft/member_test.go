@@ -366,6 +366,7 @@ func TestAnswerLost(t *testing.T) {
 
 // TestCloseUnderRequests: a member that leads closes while it is asked.
 //
+//test:tier full (slow)
 //test:race
 func TestCloseUnderRequests(t *testing.T) {
 	t.Parallel()
@@ -400,6 +401,8 @@ func TestCloseUnderRequests(t *testing.T) {
 
 // TestRejectedEntries: a follower's disk fails while the leader has several
 // messages to it under way, time and again. It has all entries soon after.
+//
+//test:tier full (slow)
 func TestRejectedEntries(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)

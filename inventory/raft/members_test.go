@@ -63,6 +63,8 @@ func TestSixMembers(t *testing.T) {
 
 // TestDeadMember: one that is silent for too long is removed, while three remain,
 // and is let in again when it comes back.
+//
+//test:tier full (slow)
 func TestDeadMember(t *testing.T) {
 	t.Parallel()
 	const deadAfter = 3 * time.Second

@@ -402,6 +402,8 @@ func TestStoppedLeader(t *testing.T) {
 
 // TestBackSoon: the longer a member is away, the less often the library tries to
 // send it entries.
+//
+//test:tier full (slow)
 func TestBackSoon(t *testing.T) {
 	t.Parallel()
 	all := newProcesses(t)

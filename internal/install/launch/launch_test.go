@@ -150,6 +150,8 @@ func TestOwnKey(t *testing.T) {
 
 // TestInterrupted ends a launch at each of its steps, before the step and after it, with its answer lost. Another run makes what is
 // missing, and nothing twice. Lists lag, as DigitalOcean's do.
+//
+//test:tier full (slow)
 func TestInterrupted(t *testing.T) {
 	for n, isOver := 0, false; !isOver; n++ {
 		if testing.Short() {

@@ -57,6 +57,7 @@ func (m module) wantResults(want ...string) {
 	}
 }
 
+//test:tier full (slow)
 func TestFlakesPassAndAreListed(t *testing.T) {
 	t.Parallel()
 	m := newModule(t, map[string]string{"p": attemptSource + flakyTests(3) + `func TestSound(t *testing.T) { record(t) }`})
@@ -69,6 +70,7 @@ func TestFlakesPassAndAreListed(t *testing.T) {
 	}
 }
 
+//test:tier full (slow)
 func TestFailuresThatAreNoFlakes(t *testing.T) {
 	t.Parallel()
 	forbidding := fmt.Sprintf(`t.Run("b", func(t *testing.T) { t.Attr(%q, %q) }); t.Fail()`, rerun.Attribute, rerun.FailedRequest)
@@ -102,6 +104,7 @@ func TestFailuresThatAreNoFlakes(t *testing.T) {
 	}
 }
 
+//test:tier full (slow)
 //test:race
 func TestDeflakeCountsEveryFailure(t *testing.T) {
 	t.Parallel()
@@ -115,6 +118,7 @@ func TestDeflakeCountsEveryFailure(t *testing.T) {
 	m.wantResults("Test1 failed 1/5")
 }
 
+//test:tier full (slow)
 func TestFailureInSimulatedTimeIsFinal(t *testing.T) {
 	t.Parallel()
 	m := newModule(t, map[string]string{"p": attemptSource})

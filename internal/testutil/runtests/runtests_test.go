@@ -135,6 +135,7 @@ func TestSample(t *testing.T) { record(t) }
 	}
 }
 
+//test:tier full (slow)
 func TestBackgroundTestsYieldToOtherSessions(t *testing.T) {
 	t.Parallel()
 	before, err := os.ReadFile("/proc/self/autogroup")
@@ -177,6 +178,7 @@ func TestCompiles(t *testing.T) { record(t) }
 	}
 }
 
+//test:tier full (slow)
 func TestEveryFailureFailsTheRun(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
