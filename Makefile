@@ -61,18 +61,24 @@ test-full: test-programs ## the full tier, which .ci/run adds: whole machines, a
 
 .PHONY: deflake
 deflake: COUNT = 20
-deflake: test-core-programs ## repeat the tests that PACKAGES and RUN select COUNT times, under load
+deflake: test-package-programs ## repeat the tests that PACKAGES and RUN select COUNT times, under load
 	@$(RUNTESTS) -suite all -deflake '$(COUNT)' $(PACKAGES)
 
 ifeq ($(MAKECMDGOALS) $(PACKAGES)$(value RUN),deflake ./...)
 $(error choose the tests to repeat, as in: make deflake PACKAGES=./haproxy RUN=TestRetries)
 endif
 
-CORE_TOOLS := etcd etcd-debian nginx promtool alertmanager pebble pebble-challtestsrv apicheck protoc-gen-go protoc-gen-go-grpc protoc-gen-openapiv2
+CORE_TOOLS := etcd etcd-debian pebble pebble-challtestsrv
+# Each of these serves a test or two of a package, in the full tier.
+PACKAGE_TOOLS := nginx promtool alertmanager apicheck protoc-gen-go protoc-gen-go-grpc protoc-gen-openapiv2
 FULL_TOOLS := etcdctl etcdutl docker-registry versitygw grpcurl containerapp doproxy-later doproxy-bundling doproxy-race
 
 .PHONY: test-core-programs
 test-core-programs: test-core-dependencies build bin/runtests $(CORE_TOOLS:%=bin/%)
+
+# For the targets that run a package's tests of every tier.
+.PHONY: test-package-programs
+test-package-programs: test-core-programs $(PACKAGE_TOOLS:%=bin/%)
 
 .PHONY: test-programs
 test-programs: ARCHITECTURES = $(shell $(GO) env GOARCH)
@@ -83,7 +89,7 @@ test-programs: test-dependencies ## install and build everything that the core a
 .PHONY: test-full-programs
 test-full-programs:
 	@MAKEFLAGS= $(MAKE) --no-print-directory ARCHITECTURES='$(ARCHITECTURES)' \
-	  test-core-programs package released-sample $(FULL_TOOLS:%=bin/%) node-client
+	  test-package-programs package released-sample $(FULL_TOOLS:%=bin/%) node-client
 
 .PHONY: test-disks
 test-disks:
@@ -174,7 +180,7 @@ bench-autoscale: ## the figures of the autoscaling policy, with the traces in th
 lint: linters bin/protoc-gen-go bin/protoc-gen-go-grpc bin/protoc-gen-openapiv2 ## linters, formatting, imports, retired names, stale generated files
 	$(TEST) ./internal/testutil/docs ./proto ./internal/config
 
-# What `make lint` has beside tests of the core tier.
+# What `make lint` has beside tests.
 .PHONY: linters lint-go lint-proto
 linters:
 	@$(MAKE) --no-print-directory --jobs=2 lint-go lint-python lint-node lint-proto lint-scripts
@@ -293,7 +299,7 @@ race release-race: PROPERTY_CASES = 5
 
 .PHONY: race
 race: PACKAGES = $(CONCURRENT)
-race: race-dependencies test-core-programs ## the tests of concurrent code, under the race detector
+race: race-dependencies test-package-programs ## the tests of concurrent code, under the race detector
 	@$(RACE) -suite race $(PACKAGES)
 
 .PHONY: race-dependencies

@@ -149,6 +149,8 @@ var nginxCases = []nginxCase{
 }
 
 // TestAgainstNginx runs the same clients through Debian's nginx and through a pool of a new cluster.
+//
+//test:tier full (nginx)
 func TestAgainstNginx(t *testing.T) {
 	t.Parallel()
 	p, app := newStreamingPool(t)

@@ -21,6 +21,8 @@ import (
 
 // TestGeneratedCodeIsFresh runs the generators on the .proto files as buf would
 // and compares every byte with what is committed. buf itself is not needed.
+//
+//test:tier full (protoc plugins)
 func TestGeneratedCodeIsFresh(t *testing.T) {
 	set, files := compile(t, "doproxy/v1", "doproxy/store/v1")
 	for _, plugin := range []string{"protoc-gen-go", "protoc-gen-go-grpc"} {

@@ -18,6 +18,8 @@ var update = flag.Bool("update", false, "write openapi.json anew")
 
 // TestOpenAPI holds the OpenAPI document against the .proto files: it is valid, and has every method. grpc-gateway's plugin makes one of version 2,
 // which is the one that it calls stable.
+//
+//test:tier full (protoc plugins)
 func TestOpenAPI(t *testing.T) {
 	set, files := compile(t, "doproxy/v1")
 	made := generate(t, "protoc-gen-openapiv2", "allow_merge=true,merge_file_name=openapi,openapi_naming_strategy=simple,"+

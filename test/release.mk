@@ -26,7 +26,7 @@ release-live-rehearsal: bin/live.test
 
 release-matrices: PROPERTY_CASES = 50
 release-matrices: PACKAGES = $(call PACKAGES_WITH,rapid\.(Make)?Check|need\.Sample)
-release-matrices: test-core-programs upload-servers
+release-matrices: test-package-programs upload-servers
 	@$(RUNTESTS) -release -suite all $(PACKAGES)
 
 release-regressions: simulate-regressions
@@ -63,7 +63,7 @@ release-race: PACKAGES = $(filter-out ./inventory/raft/,$(CONCURRENT))
 release-race: test-programs
 	@$(RACE) -release -suite all $(PACKAGES)
 
-release-experimental-haproxy: test-core-programs upload-servers bin/haproxy-experimental/haproxy
+release-experimental-haproxy: test-package-programs upload-servers bin/haproxy-experimental/haproxy
 	@$(call WITH_HAPROXY,experimental) $(RUNTESTS) -release -suite all ./haproxy/...
 	@$(call WITH_HAPROXY,experimental) $(RUNTESTS) -release -suite all -results bin/results/$@-cluster.jsonl -run '^TestScalingUnderLoad$$' ./test/e2e
 

@@ -19,6 +19,8 @@ import (
 )
 
 // TestRealAlertmanager checks that Alertmanager groups 30 incidents, counts repeated ones once, and resolves them.
+//
+//test:tier full (Alertmanager)
 func TestRealAlertmanager(t *testing.T) {
 	type notification struct {
 		Status string

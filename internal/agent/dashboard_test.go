@@ -23,6 +23,8 @@ type dashboardPanel struct {
 
 // TestDashboard fails on a panel of deploy/dashboard.json that lies over another, or whose query cannot be parsed or asks for a metric
 // that neither the agent nor HAProxy has. The same holds for the metrics in deploy/alerts.yml.
+//
+//test:tier full (promtool)
 func TestDashboard(t *testing.T) {
 	text, err := os.ReadFile("../../deploy/dashboard.json")
 	if err != nil {

@@ -36,6 +36,7 @@ var module = map[string]string{
 
 // TestGoAPICheck runs the check of `make breaking` on changes of each kind.
 //
+//test:tier full (apicheck)
 //test:schedule compiling
 func TestGoAPICheck(t *testing.T) {
 	apidiff := need.Built(t, "apicheck")
