@@ -62,9 +62,9 @@ const (
 	idle schedule = "idle"
 	// quiet tests have leases or health checks of a second or two, so they start when the normal and idle ones have ended.
 	quiet schedule = "quiet"
-	// alone tests run last, one package at a time. They overlap only if they call t.Parallel.
+	// alone tests run after all others, one package at a time. They overlap only if they call t.Parallel.
 	alone schedule = "alone"
-	// background tests only compute, as in simulated time, so they get the CPU time that all others leave.
+	// background tests only compute, as in simulated time, so they get the CPU time that the others leave.
 	background schedule = "background"
 )
 

@@ -82,8 +82,9 @@ func (rn *runner) runStages(ctx context.Context, jobs []job, r *report) {
 	waiting.Wait()
 
 	runSchedule(quiet, rn.parallelism())
-	runSchedule(alone, 1)
 	computing.Wait()
+
+	runSchedule(alone, 1)
 }
 
 // parallelism returns how many tests may overlap. Those of processes and stores wait most of the time, except under the race detector.
