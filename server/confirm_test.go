@@ -103,6 +103,7 @@ func (c *cluster) answer(leader bool, nodes ...string) (stop func()) {
 }
 
 func TestVerify(t *testing.T) {
+	t.Parallel()
 	ctx := t.Context()
 	c := newCluster(t, 2)
 	c.apply(webPool())

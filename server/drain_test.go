@@ -74,6 +74,7 @@ func reasonOf(m interface{ GetConditions() []*pb.Condition }) string {
 }
 
 func TestDrainFollowsEverything(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	c := newCluster(t, 2)
@@ -129,6 +130,7 @@ func TestDrainFollowsEverything(t *testing.T) {
 // A node is drained once nothing leads to its machine any more, whatever node that is
 // recorded under: one whose disk was copied has the same droplet id and address.
 func TestDrainFollowsTheMachine(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	c := newCluster(t, 3)
@@ -167,6 +169,7 @@ func TestDrainFollowsTheMachine(t *testing.T) {
 
 // Without an entry point sessions alone count, as reported after the drain.
 func TestDrainWithoutIngress(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	c := newCluster(t, 2)

@@ -196,6 +196,7 @@ func TestRequestIDCountsOnce(t *testing.T) {
 }
 
 func TestStoreDown(t *testing.T) {
+	t.Parallel()
 	ctx := t.Context()
 	c := newCluster(t, 1)
 	c.apply(webPool())

@@ -62,6 +62,7 @@ func answers(ctx context.Context, conn *grpc.ClientConn, method protoreflect.Met
 
 // TestNoAnswerHasUserData: whatever is read, that of the template and that of its variants are shown as hashes or not at all.
 func TestNoAnswerHasUserData(t *testing.T) {
+	t.Parallel()
 	c, r := newRemote(t)
 	pool := secretPool()
 	c.apply(pool)
@@ -151,6 +152,7 @@ func TestDefaultNamesFollow(t *testing.T) {
 // TestPastedSecretsAreNotRecorded: a secret that somebody gives in place of a name, or writes into a reason, is neither in the store, the
 // audit trail nor the answer.
 func TestPastedSecretsAreNotRecorded(t *testing.T) {
+	t.Parallel()
 	c, r := newRemote(t)
 	c.apply(webPool())
 	c.serving(1)
@@ -214,6 +216,7 @@ func TestRevokeAToken(t *testing.T) {
 // TestPasswordsOfMetrics: the password of a server that a pool's metrics are read from is shown to nobody who does not ask for secrets, and
 // what was read can be written back.
 func TestPasswordsOfMetrics(t *testing.T) {
+	t.Parallel()
 	c, r := newRemote(t)
 	pool := webPool()
 	pool.Autoscaling = &pb.Autoscaling{Mode: pb.AutoscalingMode_AUTOSCALING_MODE_ON, Metrics: []*pb.ScalingMetric{

@@ -55,6 +55,7 @@ func TestReflection(t *testing.T) {
 
 //test:race
 func TestHealthFollowsTheStore(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	n := c.nodes[0]
 	client := healthpb.NewHealthClient(n.conn)

@@ -343,6 +343,7 @@ func TestMigrate(t *testing.T) {
 
 // TestAbandonUnread: a store that only this node is in may have droplets that the node cannot see.
 func TestAbandonUnread(t *testing.T) {
+	t.Parallel()
 	admin := &storeAdmin{members: []inventory.StoreMember{voter("lb1", true)}}
 	c := newCluster(t, 1)
 	c.options = server.Options{StoreAdmin: admin}

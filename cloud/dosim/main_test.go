@@ -1,3 +1,4 @@
+//test:schedule idle
 package dosim_test
 
 import (

@@ -77,7 +77,7 @@ func (rn *runner) runStages(ctx context.Context, jobs []job, r *report) {
 	computing.Go(func() { runSchedule(background, rn.cores) })
 	runSchedule(compiling, rn.cores)
 
-	waiting.Go(func() { runSchedule(idle, rn.cores) })
+	waiting.Go(func() { runSchedule(idle, rn.parallelism()) })
 	runSchedule(normal, rn.cores+1)
 	waiting.Wait()
 
