@@ -64,17 +64,17 @@ func (m Map[K, V]) Lookup(key K) (value V, ok bool) {
 
 // All iterates over keys and values, in no particular order.
 func (m Map[K, V]) All() iter.Seq2[K, V] {
-	return func(yield func(K, V) bool) { m.root.each(yield) }
+	return func(yield func(K, V) bool) { eachEntry(m.root, yield) }
 }
 
 // Keys iterates over the keys, in no particular order.
 func (m Map[K, V]) Keys() iter.Seq[K] {
-	return func(yield func(K) bool) { m.root.each(func(key K, _ V) bool { return yield(key) }) }
+	return func(yield func(K) bool) { eachEntry(m.root, func(key K, _ V) bool { return yield(key) }) }
 }
 
 // Values iterates over the values, in no particular order.
 func (m Map[K, V]) Values() iter.Seq[V] {
-	return func(yield func(V) bool) { m.root.each(func(_ K, value V) bool { return yield(value) }) }
+	return func(yield func(V) bool) { eachEntry(m.root, func(_ K, value V) bool { return yield(value) }) }
 }
 
 // MarshalJSON encodes a map as a built-in one.
@@ -86,7 +86,7 @@ func (m *Map[K, V]) Set(key K, value V) {
 	if m.root != nil {
 		root = *m.root
 	}
-	if root.set(mapEntry[K, V]{hash: maphash.Comparable(mapSeed, key), key: key, value: value}, 0) {
+	if setEntry(&root, mapEntry[K, V]{hash: maphash.Comparable(mapSeed, key), key: key, value: value}, 0) {
 		m.len++
 	}
 	m.root = &root
@@ -102,7 +102,7 @@ func (m *Map[K, V]) Delete(key K) {
 		return
 	}
 	root := *m.root
-	root.delete(maphash.Comparable(mapSeed, key), key, 0)
+	deleteEntry(&root, maphash.Comparable(mapSeed, key), key, 0)
 	m.root = &root
 }
 
@@ -115,6 +115,8 @@ var mapSeed = maphash.MakeSeed()
 
 // mapNode is a leaf with entries, or has children by the next bits of the hash. What it
 // points at is shared with other maps and never changes.
+//
+// It has functions in place of methods. Every package that uses a State would compile each method again, for each kind of record.
 type mapNode[K comparable, V any] struct {
 	children *[1 << mapBits]mapNode[K, V]
 	entries  []mapEntry[K, V]
@@ -126,7 +128,7 @@ type mapEntry[K comparable, V any] struct {
 	value V
 }
 
-func (n *mapNode[K, V]) each(yield func(K, V) bool) bool {
+func eachEntry[K comparable, V any](n *mapNode[K, V], yield func(K, V) bool) bool {
 	if n == nil {
 		return true
 	}
@@ -137,7 +139,7 @@ func (n *mapNode[K, V]) each(yield func(K, V) bool) bool {
 	}
 	if n.children != nil {
 		for i := range n.children {
-			if !n.children[i].each(yield) {
+			if !eachEntry(&n.children[i], yield) {
 				return false
 			}
 		}
@@ -145,19 +147,19 @@ func (n *mapNode[K, V]) each(yield func(K, V) bool) bool {
 	return true
 }
 
-// child copies the children of a node, and returns the one that has a hash.
-func (n *mapNode[K, V]) child(hash uint64, shift uint) *mapNode[K, V] {
+// copyChild copies the children of a node, and returns the one that has a hash.
+func copyChild[K comparable, V any](n *mapNode[K, V], hash uint64, shift uint) *mapNode[K, V] {
 	children := *n.children
 	n.children = &children
 	return &children[hash>>shift%(1<<mapBits)]
 }
 
-// set adds an entry, or replaces that of the same key.
-func (n *mapNode[K, V]) set(e mapEntry[K, V], shift uint) (added bool) {
+// setEntry adds an entry, or replaces that of the same key.
+func setEntry[K comparable, V any](n *mapNode[K, V], e mapEntry[K, V], shift uint) (added bool) {
 	if n.children != nil {
-		return n.child(e.hash, shift).set(e, shift+mapBits)
+		return setEntry(copyChild(n, e.hash, shift), e, shift+mapBits)
 	}
-	if i := n.index(e.hash, e.key); i >= 0 {
+	if i := indexOfKey(n, e.hash, e.key); i >= 0 {
 		n.entries = slices.Clone(n.entries)
 		n.entries[i] = e
 		return false
@@ -169,23 +171,23 @@ func (n *mapNode[K, V]) set(e mapEntry[K, V], shift uint) (added bool) {
 	}
 	n.children, n.entries = new([1 << mapBits]mapNode[K, V]), nil
 	for _, e := range entries {
-		n.children[e.hash>>shift%(1<<mapBits)].set(e, shift+mapBits)
+		setEntry(&n.children[e.hash>>shift%(1<<mapBits)], e, shift+mapBits)
 	}
 	return true
 }
 
-// delete takes out a key that is there.
-func (n *mapNode[K, V]) delete(hash uint64, key K, shift uint) {
+// deleteEntry takes out a key that is there.
+func deleteEntry[K comparable, V any](n *mapNode[K, V], hash uint64, key K, shift uint) {
 	if n.children != nil {
-		n.child(hash, shift).delete(hash, key, shift+mapBits)
+		deleteEntry(copyChild(n, hash, shift), hash, key, shift+mapBits)
 		return
 	}
-	i := n.index(hash, key)
+	i := indexOfKey(n, hash, key)
 	n.entries = slices.Delete(slices.Clone(n.entries), i, i+1)
 }
 
-// index returns where a leaf has a key, or -1.
-func (n *mapNode[K, V]) index(hash uint64, key K) int {
+// indexOfKey returns where a leaf has a key, or -1.
+func indexOfKey[K comparable, V any](n *mapNode[K, V], hash uint64, key K) int {
 	return slices.IndexFunc(n.entries, func(e mapEntry[K, V]) bool { return e.hash == hash && e.key == key })
 }
 
@@ -194,11 +196,11 @@ func (n *mapNode[K, V]) index(hash uint64, key K) int {
 func (m Map[K, V]) Changed(before Map[K, V]) iter.Seq[K] {
 	return func(yield func(K) bool) {
 		now, then := cmp.Or(m.root, new(mapNode[K, V])), cmp.Or(before.root, new(mapNode[K, V]))
-		now.changed(then, m, before, yield)
+		eachChanged(now, then, m, before, yield)
 	}
 }
 
-func (n *mapNode[K, V]) changed(then *mapNode[K, V], m, before Map[K, V], yield func(K) bool) bool {
+func eachChanged[K comparable, V any](n, then *mapNode[K, V], m, before Map[K, V], yield func(K) bool) bool {
 	isShared := n.children == then.children && len(n.entries) == len(then.entries) &&
 		(len(n.entries) == 0 || &n.entries[0] == &then.entries[0])
 	switch {
@@ -206,16 +208,16 @@ func (n *mapNode[K, V]) changed(then *mapNode[K, V], m, before Map[K, V], yield 
 		return true
 	case n.children != nil && then.children != nil:
 		for i := range n.children {
-			if !n.children[i].changed(&then.children[i], m, before, yield) {
+			if !eachChanged(&n.children[i], &then.children[i], m, before, yield) {
 				return false
 			}
 		}
 		return true
 	}
-	return n.each(func(key K, value V) bool {
+	return eachEntry(n, func(key K, value V) bool {
 		was, isThere := before.Lookup(key)
 		return isThere && any(was) == any(value) || yield(key)
-	}) && then.each(func(key K, _ V) bool {
+	}) && eachEntry(then, func(key K, _ V) bool {
 		_, isThere := m.Lookup(key)
 		return isThere || yield(key)
 	})
