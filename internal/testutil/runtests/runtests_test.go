@@ -164,7 +164,14 @@ func TestQuietTestsWaitForTheOthers(t *testing.T) {
 func TestAlone(t *testing.T) { record(t) }
 
 //test:schedule quiet
-func TestQuiet(t *testing.T) { record(t) }
+func TestQuiet(t *testing.T) { record(t); os.Mkdir("../quiet", 0o700) }
+
+//test:schedule background
+func TestOutlastsQuiet(t *testing.T) {
+	for os.Remove("../quiet") != nil {
+	}
+	record(t)
+}
 
 func TestNormal(t *testing.T) { record(t) }
 
@@ -173,7 +180,8 @@ func TestCompiles(t *testing.T) { record(t) }
 `})
 	m.mustRun(core)
 
-	if diff := cmp.Diff([]string{"TestCompiles core", "TestNormal core", "TestQuiet core", "TestAlone core"}, m.ran()); diff != "" {
+	want := []string{"TestCompiles core", "TestNormal core", "TestQuiet core", "TestOutlastsQuiet core", "TestAlone core"}
+	if diff := cmp.Diff(want, m.ran()); diff != "" {
 		t.Errorf("the order of the tests (-want +got):\n%s", diff)
 	}
 }
