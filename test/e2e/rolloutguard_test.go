@@ -31,6 +31,7 @@ func (c *cluster) editWeb(keys, backendKeys string) {
 // TestReadmeDeploys runs the README's deploy, rejected deploy and undo, and checks what its comments promise.
 //
 //test:tier core
+//test:schedule idle
 func TestReadmeDeploys(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("../../README.md")
