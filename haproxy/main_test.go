@@ -1,4 +1,5 @@
 //test:schedule quiet
+//test:overlap (its tests wait for health checks and timeouts)
 package haproxy_test
 
 import (

@@ -18,10 +18,11 @@ import (
 //	//test:schedule alone
 //	//test:part runbooks
 //	//test:race
+//	//test:overlap
 const directivePrefix = "//test:"
 
 // directiveLike matches directives, and those that a space after the slashes would turn into ordinary comments.
-var directiveLike = regexp.MustCompile(`^(//test:|// test:(tier|part|schedule|race)\b)`)
+var directiveLike = regexp.MustCompile(`^(//test:|// test:(tier|part|schedule|race|overlap)\b)`)
 
 // tier says which make target runs a test.
 type tier string
@@ -78,6 +79,8 @@ type traits struct {
 	part string
 	// isRaced selects a test for the race detector in a package that does not run under it as a whole.
 	isRaced bool
+	// overlapsMore lets more parallel tests of a package run concurrently, because they wait most of the time.
+	overlapsMore bool
 }
 
 var defaultTraits = traits{tier: core, schedule: normal}
@@ -116,14 +119,20 @@ func (t *traits) apply(line string) error {
 		t.part = value
 		return nil
 	case "race":
-		if value != "" {
-			return errors.New(directivePrefix + "race takes no value: put a reason in parentheses")
-		}
-		t.isRaced = true
-		return nil
+		return setFlag(&t.isRaced, name, value)
+	case "overlap":
+		return setFlag(&t.overlapsMore, name, value)
 	default:
-		return fmt.Errorf("%s%s is unknown: use tier, part, schedule or race", directivePrefix, name)
+		return fmt.Errorf("%s%s is unknown: use tier, part, schedule, race or overlap", directivePrefix, name)
 	}
+}
+
+func setFlag(field *bool, name, value string) error {
+	if value != "" {
+		return fmt.Errorf("%s%s takes no value: put a reason in parentheses", directivePrefix, name)
+	}
+	*field = true
+	return nil
 }
 
 func setOneOf[T ~string](field *T, name string, value T, allowed []T) error {

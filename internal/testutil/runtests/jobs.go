@@ -31,6 +31,8 @@ type job struct {
 	pkg      string
 	dir      string
 	tests    []string
+	// overlapsMore is set if any of the tests has that trait.
+	overlapsMore bool
 }
 
 // planJobs returns a job for each package and schedule. The largest come first, so that no stage ends with one long job.
@@ -42,6 +44,7 @@ func planJobs(tests []test) (jobs []job) {
 			jobs = append(jobs, job{schedule: t.schedule, pkg: t.Package, dir: t.dir})
 		}
 		jobs[i].tests = append(jobs[i].tests, t.Test)
+		jobs[i].overlapsMore = jobs[i].overlapsMore || t.overlapsMore
 	}
 	slices.SortStableFunc(jobs, func(a, b job) int { return len(b.tests) - len(a.tests) })
 	return jobs
@@ -95,15 +98,23 @@ func (o options) parallelism() int {
 	return 2 * o.cores
 }
 
-func (rn *runner) command(ctx context.Context, j job) *exec.Cmd {
-	parallel := rn.parallelism()
-	if j.schedule == idle {
-		parallel = rn.cores + 1
+// parallelismOf returns how many tests of a job may overlap.
+func (o options) parallelismOf(j job) int {
+	switch {
+	case j.schedule == idle:
+		return o.cores + 1
+	case j.overlapsMore && !o.race:
+		return 3 * o.cores
+	default:
+		return o.parallelism()
 	}
+}
+
+func (rn *runner) command(ctx context.Context, j job) *exec.Cmd {
 	args := append([]string{
 		rn.binaries[j.pkg], "-test.v=test2json", "-test.paniconexit0",
 		"-test.timeout=" + rn.tier().timeout().String(),
-		"-test.parallel=" + strconv.Itoa(parallel),
+		"-test.parallel=" + strconv.Itoa(rn.parallelismOf(j)),
 		"-test.short=" + strconv.FormatBool(rn.race),
 		"-test.run=^(" + strings.Join(j.tests, "|") + ")$",
 	}, rn.testFlags...)

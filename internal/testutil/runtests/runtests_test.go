@@ -186,6 +186,17 @@ func TestCompiles(t *testing.T) { record(t) }
 	}
 }
 
+func TestOverlapRaisesParallelism(t *testing.T) {
+	t.Parallel()
+	m := newModule(t, map[string]string{"p": `
+//test:overlap
+func TestWaits(t *testing.T) { os.WriteFile("../ran", []byte(fmt.Sprint(os.Args)), 0o600) }
+`})
+	m.mustRun(core)
+
+	wantText(t, m.ran()[0], "-test.parallel=6 ")
+}
+
 //test:tier full (slow)
 func TestEveryFailureFailsTheRun(t *testing.T) {
 	t.Parallel()
