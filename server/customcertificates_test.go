@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/keyring/pki"
+	"github.com/doproxy/doproxy/internal/testutil/testcert"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -35,9 +36,8 @@ func TestCustomCertificateThatClientsCannotUse(t *testing.T) {
 	rsaKey := must(rsa.GenerateKey(rand.Reader, 2048))
 	later := time.Now().Add(time.Hour)
 	issue := func(names string, key crypto.Signer, ends time.Time, usages ...x509.ExtKeyUsage) *pb.AddCustomCertificateRequest {
-		leaf := &x509.Certificate{DNSNames: strings.Fields(names), NotAfter: ends, ExtKeyUsage: usages}
-		der := must(x509.CreateCertificate(rand.Reader, leaf, leaf, key.Public(), key))
-		return &pb.AddCustomCertificateRequest{Chain: string(pki.EncodeCertificates(der)), PrivateKey: string(pki.EncodeKey(key))}
+		pair := testcert.ForKey(key, &x509.Certificate{DNSNames: strings.Fields(names), NotAfter: ends, ExtKeyUsage: usages}, nil)
+		return &pb.AddCustomCertificateRequest{Chain: string(pair.CertPEM()), PrivateKey: string(pair.KeyPEM())}
 	}
 	stored := func(name string, key crypto.Signer, ends time.Time) *inventory.SiteCertificate {
 		return &inventory.SiteCertificate{Name: name, Chain: issue(name, key, ends).Chain, Key: []byte("key"), Ends: ends, Number: 1}

@@ -2,13 +2,9 @@ package server_test
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/pem"
 	"errors"
 	"log/slog"
 	"math/big"
@@ -29,6 +25,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/internal/testutil/testcert"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/inventorytest"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -240,9 +237,9 @@ func TestUnixSocket(t *testing.T) {
 //test:race
 func TestTLS(t *testing.T) {
 	dir := t.TempDir()
-	ca, caKey := issue(t, dir, "ca", 1, nil, nil)
-	serverCert, _ := issue(t, dir, "server", 2, ca, caKey)
-	issue(t, dir, "client", 3, ca, caKey)
+	ca := issue(t, dir, "ca", 1, nil)
+	serverCert := issue(t, dir, "server", 2, ca).Cert
+	issue(t, dir, "client", 3, ca)
 	at := func(name string) string { return filepath.Join(dir, name) }
 	files := server.TLSFiles{Cert: at("server.crt"), Key: at("server.key"), ClientCA: at("ca.crt")}
 	config := must(server.LoadTLS(files, slog.New(slog.DiscardHandler)))
@@ -260,7 +257,7 @@ func TestTLS(t *testing.T) {
 		}
 	}()
 	roots := x509.NewCertPool()
-	roots.AddCert(ca)
+	roots.AddCert(ca.Cert)
 	dial := func(certs ...tls.Certificate) (*x509.Certificate, error) {
 		conn, err := tls.Dial("tcp", l.Addr().String(), &tls.Config{RootCAs: roots, ServerName: "localhost", Certificates: certs, NextProtos: []string{"h2"}})
 		if err != nil {
@@ -291,7 +288,7 @@ func TestTLS(t *testing.T) {
 		t.Errorf("status over TLS: %v", st)
 	}
 
-	renewed, _ := issue(t, dir, "server", 4, ca, caKey)
+	renewed := issue(t, dir, "server", 4, ca).Cert
 	later := time.Now().Add(time.Hour)
 	if err := os.Chtimes(at("server.crt"), later, later); err != nil {
 		t.Fatal(err)
@@ -307,28 +304,20 @@ func TestTLS(t *testing.T) {
 	}
 }
 
-func issue(t *testing.T, dir, name string, serial int64, parent *x509.Certificate, parentKey *ecdsa.PrivateKey) (*x509.Certificate, *ecdsa.PrivateKey) {
+func issue(t *testing.T, dir, name string, serial int64, parent *testcert.Pair) *testcert.Pair {
 	t.Helper()
-	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
-	template := &x509.Certificate{
+	pair := testcert.New(&x509.Certificate{
 		SerialNumber: big.NewInt(serial), Subject: pkix.Name{CommonName: name}, DNSNames: []string{"localhost"},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
 		IsCA: parent == nil, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-	}
-	if parent == nil {
-		parent, parentKey = template, key
-	}
-	der := must(x509.CreateCertificate(rand.Reader, template, parent, &key.PublicKey, parentKey))
-	for file, block := range map[string]*pem.Block{
-		name + ".crt": {Type: "CERTIFICATE", Bytes: der},
-		name + ".key": {Type: "EC PRIVATE KEY", Bytes: must(x509.MarshalECPrivateKey(key))},
-	} {
-		if err := os.WriteFile(filepath.Join(dir, file), pem.EncodeToMemory(block), 0o600); err != nil {
+	}, parent)
+	for file, text := range map[string][]byte{name + ".crt": pair.CertPEM(), name + ".key": pair.KeyPEM()} {
+		if err := os.WriteFile(filepath.Join(dir, file), text, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	return must(x509.ParseCertificate(der)), key
+	return pair
 }
 
 // What the API accepts, HAProxy's side accepts too: nothing gets on record that

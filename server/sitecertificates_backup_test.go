@@ -2,12 +2,8 @@ package server_test
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/x509"
 	"encoding/json"
-	"encoding/pem"
 	"math/big"
 	"slices"
 	"strings"
@@ -18,18 +14,20 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/testutil/testcert"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
 // siteBackup returns a certificate for 90 days that was issued some days ago.
 func siteBackup(host string, days int) *pb.SiteCertificateBackup {
-	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	starts := time.Now().AddDate(0, 0, -days)
-	c := &x509.Certificate{SerialNumber: big.NewInt(1), DNSNames: []string{host}, NotBefore: starts, NotAfter: starts.AddDate(0, 0, 90)}
-	return &pb.SiteCertificateBackup{Host: host, Directory: inventory.LetsEncrypt,
-		Chain:      string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: must(x509.CreateCertificate(rand.Reader, c, c, key.Public(), key))})),
-		PrivateKey: string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: must(x509.MarshalPKCS8PrivateKey(key))}))}
+	pair := testcert.New(&x509.Certificate{
+		SerialNumber: big.NewInt(1), DNSNames: []string{host}, NotBefore: starts, NotAfter: starts.AddDate(0, 0, 90),
+	}, nil)
+	return &pb.SiteCertificateBackup{
+		Host: host, Directory: inventory.LetsEncrypt, Chain: string(pair.CertPEM()), PrivateKey: string(pair.KeyPEM()),
+	}
 }
 
 // TestRestoreSiteCertificates: what is restored is exported again, to administrators who ask for it. An older or expired certificate is
