@@ -77,7 +77,7 @@ func (l *leader) controllers() ([]control.Controller, error) {
 		return nil, all.err
 	}
 
-	controllers := append(all.controllers,
+	all.controllers = append(all.controllers,
 		a.balancers(l.client),
 		a.secrets.Controller(),
 		worker.New(a.keys, a.o.Units),
@@ -95,11 +95,11 @@ func (l *leader) controllers() ([]control.Controller, error) {
 		hostcheck.New(a.keys, prober.ProbeHost),
 	)
 	if a.cfg.NoCloud {
-		return controllers, nil
+		return all.controllers, nil
 	}
 
 	// These call DigitalOcean regardless of the configuration.
-	return append(controllers,
+	return append(all.controllers,
 		failover.New(l.client, l.members),
 		releasetag.NewSweeper(l.account),
 		firewall.New(a.keys, l.account),

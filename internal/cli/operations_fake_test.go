@@ -85,8 +85,12 @@ func (f *fake) watchNamed(parts []string, stream grpc.ServerStreamingServer[dopr
 			return api.RolloutOperation(m), api.RolloutStopped(m)
 		}})
 	}
-	var first *doproxyv1.Operation
-	for {
+	return f.watchDroplets(parts, stream)
+}
+
+// watchDroplets follows an adoption, or the size of a pool.
+func (f *fake) watchDroplets(parts []string, stream grpc.ServerStreamingServer[doproxyv1.Operation]) error {
+	for isFirst := true; ; isFirst = false {
 		f.mu.Lock()
 		var op *doproxyv1.Operation
 		var err error
@@ -97,12 +101,12 @@ func (f *fake) watchNamed(parts []string, stream grpc.ServerStreamingServer[dopr
 		}
 		changed := f.changed
 		f.mu.Unlock()
-		if first == nil {
-			if first = op; parts[0] == "pools" && op.GetState() == doproxyv1.Operation_STATE_SUCCEEDED {
-				op.Message = "" // nothing had to be waited for
-			}
+
+		isDone := op.GetState() == doproxyv1.Operation_STATE_SUCCEEDED
+		if isDone && isFirst && parts[0] == "pools" {
+			op.Message = "" // nothing had to be waited for
 		}
-		if err := stream.Send(op); err != nil || op.GetState() == doproxyv1.Operation_STATE_SUCCEEDED {
+		if err := stream.Send(op); err != nil || isDone {
 			return err
 		}
 		if err != nil {
