@@ -72,6 +72,34 @@ func TestMirrorExpect(t *testing.T) {
 	})
 }
 
+// A node that is cut off during a rebuild misses the empty store. The new one has the same UID, and may be past the node's revision.
+func TestMirrorListsStoreThatWasRebuiltUnseen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		old := inventorytest.NewMemory()
+		meta, err := inventory.EnsureMeta(t.Context(), old, keys)
+		if err != nil {
+			t.Fatal(err)
+		}
+		put(t, old, putDroplet(droplet("web", "web-1", 1)))
+		s := new(swapped)
+		s.now.Store(old)
+		m := mirror.New(s, keys, quiet)
+		start(t, m)
+		time.Sleep(time.Minute)
+
+		rebuilt := inventorytest.NewMemory()
+		put(t, rebuilt, opOf(inventory.Put(keys, &inventory.Meta{UID: meta.UID, Schema: meta.Schema, Created: time.Now()})))
+		put(t, rebuilt, putDroplet(droplet("web", "web-2", 2)))
+		last := put(t, rebuilt, putDroplet(droplet("web", "web-3", 3)))
+		s.now.Store(rebuilt)
+		old.BreakWatches()
+
+		if got, want := names(await(t, m, last).SortedDroplets()), "web-2 web-3"; got != want {
+			t.Errorf("got the droplets %s, want %s", got, want)
+		}
+	})
+}
+
 // notBegun is a store that a node has no part in yet.
 type notBegun struct {
 	inventory.Store

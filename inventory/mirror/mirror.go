@@ -171,6 +171,7 @@ func (m *Mirror) follow(ctx context.Context) error {
 	if m.newCluster.Load() {
 		m.relist = true // a revision of the former store says nothing of this one
 	}
+	isResumed := !m.relist
 	if m.relist {
 		l, err := m.store.List(ctx, m.keys.Prefix())
 		if err != nil {
@@ -191,11 +192,42 @@ func (m *Mirror) follow(ctx context.Context) error {
 		case <-watchCtx.Done():
 		}
 	}()
-	err := m.store.Watch(watchCtx, m.keys.Prefix(), m.State().Revision, m.takeBatch)
+	take := m.takeBatch
+	if isResumed {
+		take = m.takeResumed(watchCtx)
+	}
+	err := m.store.Watch(watchCtx, m.keys.Prefix(), m.State().Revision, take)
 	if ctx.Err() == nil && watchCtx.Err() != nil { // kicked
 		return errRelist
 	}
 	return err
+}
+
+// takeResumed returns takeBatch for a watch that continues a lost one. If the store was rebuilt in between, its revisions are those of
+// another history. That is checked at the first batch, when the store is known to respond.
+func (m *Mirror) takeResumed(ctx context.Context) func(inventory.Batch) error {
+	isRebuilt := sync.OnceValue(func() bool { return m.isStoreRebuilt(ctx) })
+	return func(b inventory.Batch) error {
+		if isRebuilt() {
+			return errRelist
+		}
+		return m.takeBatch(b)
+	}
+}
+
+// isStoreRebuilt reports whether the store no longer has the meta record that was read. It is false if the store does not say, so that a
+// node that receives changes but cannot send requests keeps following them.
+func (m *Mirror) isStoreRebuilt(ctx context.Context) bool {
+	known := m.State().Meta
+	if known == nil {
+		return false
+	}
+	kv, err := inventory.Get(ctx, m.store, m.keys.Meta())
+	if err != nil {
+		return false
+	}
+	stored, err := inventory.Decode[inventory.Meta](m.keys, kv)
+	return err != nil || !stored.Created.Equal(known.Created)
 }
 
 func (m *Mirror) takeListing(l inventory.Listing) error {
