@@ -1,6 +1,7 @@
 package releases_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -56,6 +57,19 @@ func TestReleaseThatNoDropletHasShownIsUnverified(t *testing.T) {
 			s.expect(0, "droplet protect shop-0 shop-1")
 
 			s.expect(4, "deploy shop shop:v2 --require-verified", reason)
+		})
+	})
+	t.Run("the pool is scaled to zero before any release has served", func(t *testing.T) {
+		run(t, strings.Replace(shop("min: 0"), ", release_command: [migrate]", "", 1), func(s site) {
+			s.expect(0, "scale shop=1 --no-wait")
+			time.Sleep(5 * time.Second)
+			s.script("shop", "v2", failsAll)
+			s.expect(0, "deploy shop shop:v2 --no-wait")
+			time.Sleep(5 * time.Second)
+			s.expect(0, "scale shop=0")
+			time.Sleep(time.Minute)
+
+			s.expect(0, "rollout status shop", "none of its droplets was watched")
 		})
 	})
 	t.Run("the stable release is deployed again", func(t *testing.T) {

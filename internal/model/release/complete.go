@@ -60,7 +60,7 @@ func finalGuard(p *inventory.Pool, r *inventory.Rollout, measured *inventory.Gua
 
 // needsGuardResult reports whether a guarded pool gets a release that has yet to show what its clients get.
 func (m *machine) needsGuardResult() bool {
-	if m.Watch == nil || m.Pool.Desired == 0 {
+	if m.Watch == nil {
 		return false
 	}
 	return !IsRollback(m.State, m.Rollout) && !m.isLatestStable()
