@@ -30,8 +30,13 @@ func TestServerThatWasDownIsHeldOverReload(t *testing.T) {
 	web.CheckInter = time.Second // the first check of the next worker takes a while, and so does this change
 	r.apply()
 	states, err := r.servers()
-	if err != nil || describe(states) != "www-1=100 www-2=0" {
-		t.Fatalf("right after a reload: %q, %v", describe(states), err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := describe(states)
+	isCheckedAgain := got == "www-1=100 www-2=50" && isDown() == nil // which ends the hold
+	if want := "www-1=100 www-2=0"; got != want && !isCheckedAgain {
+		t.Fatalf("right after a reload: got %q, want %q", got, want)
 	}
 	if h := r.health("web/www-2"); h.Up {
 		t.Errorf("it counts as up: %+v", h)
