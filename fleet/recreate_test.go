@@ -78,8 +78,8 @@ func TestDeadAreReplacedAtLimit(t *testing.T) {
 		for range 40 {
 			w.step()
 		}
-		if w.unlike() != "" {
-			t.Skip("the pool is not complete")
+		if difference := w.unlike(); difference != "" {
+			t.Fatalf("the pool is not complete: %s", difference)
 		}
 		w.limitDroplets(n)
 		w.breakApplication(w.Number("dead", 1, n/2))

@@ -377,8 +377,8 @@ func TestFailingApplicationBuysNothing(t *testing.T) {
 			w.step()
 		}
 		before := w.nextID
-		if w.unlike() != "" {
-			t.Skip("the pool is not complete")
+		if difference := w.unlike(); difference != "" {
+			t.Fatalf("the pool is not complete: %s", difference)
 		}
 		if w.Number("is at its limit", 0, 1) == 1 {
 			w.limitDroplets(n)
