@@ -160,8 +160,8 @@ func (l *leader) certificateOptions() certificates.Options {
 	}
 }
 
-// defaultAuthority returns the directory of the authority that issues certificates if the settings name none. With a simulated
-// DigitalOcean there is none: nobody's names lead there, and Let's Encrypt is no test server.
+// defaultAuthority returns the ACME directory to use if the settings name none. With a simulated DigitalOcean there is none, because no
+// public DNS name points at the cluster, and tests must not call Let's Encrypt.
 func (a *agent) defaultAuthority() string {
 	if a.o.Cloud != nil || a.cfg.DigitalOcean.URL != config.DigitalOceanURL {
 		return ""

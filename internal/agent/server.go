@@ -30,7 +30,7 @@ func (a *agent) newTrail(reporter *node.Reporter) *audit.Trail {
 	return trail
 }
 
-// accessEntry is what the audit trail has of somebody who wants to be a member of the store.
+// accessEntry returns the audit log's entry for a peer's attempt to access the store.
 func accessEntry(a raft.AccessAttempt) audit.Entry {
 	e := audit.Entry{Address: a.Address, Method: "Store.Connect", Target: "members/" + a.Member, Outcome: audit.OutcomeOK}
 	switch {

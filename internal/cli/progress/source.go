@@ -20,14 +20,16 @@ type operationStream struct {
 	end  error
 }
 
-func (s *operationStream) Recv() (m *doproxyv1.Operation, err error) {
+func (s *operationStream) Recv() (*doproxyv1.Operation, error) {
 	if s.end != nil {
 		return nil, s.end
 	}
-	if m, err = s.next(); m != nil {
-		s.end, err = err, nil
+	state, err := s.next()
+	if state == nil {
+		return nil, err
 	}
-	return m, err
+	s.end = err
+	return state, nil
 }
 
 // poll returns a Source that calls look every second.

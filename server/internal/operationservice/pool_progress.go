@@ -113,11 +113,13 @@ func (s *Service) sizeBlocked(st *inventory.State, p *inventory.Pool) error {
 	if c := condition.NoCandidate(st); c != nil {
 		return api.OperationStalled(c.Message, c.Fix)
 	}
-	droplets, made, serving := st.PoolDroplets(p.Name), 0, 0
+	droplets := st.PoolDroplets(p.Name)
 	isKept := !slices.ContainsFunc(droplets, func(d *inventory.Droplet) bool { return !d.Protected })
 	if len(droplets) > p.Desired && isKept {
 		return api.SurplusProtected(api.PoolName(p.Name), int32(p.Desired), int32(len(droplets)))
 	}
+
+	var made, serving int
 	for _, d := range droplets {
 		if d.ID != 0 && !d.Phase.Leaving() {
 			made++
