@@ -88,7 +88,8 @@ func TestMirrorListsStoreThatWasRebuiltUnseen(t *testing.T) {
 		time.Sleep(time.Minute)
 
 		rebuilt := inventorytest.NewMemory()
-		put(t, rebuilt, opOf(inventory.Put(keys, &inventory.Meta{UID: meta.UID, Schema: meta.Schema, Created: time.Now()})))
+		meta.Rebuilt = time.Now()
+		put(t, rebuilt, opOf(inventory.Put(keys, &meta)))
 		put(t, rebuilt, putDroplet(droplet("web", "web-2", 2)))
 		last := put(t, rebuilt, putDroplet(droplet("web", "web-3", 3)))
 		s.now.Store(rebuilt)

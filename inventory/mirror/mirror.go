@@ -227,7 +227,7 @@ func (m *Mirror) isStoreRebuilt(ctx context.Context) bool {
 		return false
 	}
 	stored, err := inventory.Decode[inventory.Meta](m.keys, kv)
-	return err != nil || !stored.Created.Equal(known.Created)
+	return err != nil || stored.UID != known.UID || !stored.Rebuilt.Equal(known.Rebuilt)
 }
 
 func (m *Mirror) takeListing(l inventory.Listing) error {
