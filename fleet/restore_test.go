@@ -126,6 +126,29 @@ func TestRestoredDeleteWaits(t *testing.T) {
 	}
 }
 
+// The copy has a droplet as kept. A rollback may have returned it to service since, which a silent node's HAProxy still follows.
+func TestRestoredKeptDropletWaitsForSilentNodes(t *testing.T) {
+	s := newScene(inventory.Deleting)
+	s.pool.Desired = 2
+	s.d.KeptBy, s.d.IsDiscarded = 2, true
+	s.Facts.Term = noon.Add(-time.Minute)
+	s.State.Members.Set("lb-4", &inventory.Member{Name: "lb-4", Silent: noon.Add(-time.Minute), Mod: 1})
+	wantDelete := func(when string, want bool) {
+		t.Helper()
+		if got := story(Plan(s.Input)); strings.Contains(got, "delete 1001") != want {
+			t.Errorf("%s: got %q, want a delete: %t", when, got, want)
+		}
+	}
+	wantDelete("without a restore", true)
+
+	s.State.Restored = 1
+	wantDelete("after a restore", false)
+
+	s.Facts.Term = noon.Add(-time.Hour)
+	s.State.Members.Set("lb-4", &inventory.Member{Name: "lb-4", Silent: noon.Add(-time.Hour), Mod: 1})
+	wantDelete("after the drain deadline", true)
+}
+
 // TestRestoredDrainBeginsAnew: the copy has a drain, and reports that it is over. The droplet may have served again since.
 func TestRestoredDrainBeginsAnew(t *testing.T) {
 	s := newScene(inventory.Draining)

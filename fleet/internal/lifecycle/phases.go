@@ -163,10 +163,23 @@ func (pr *poolReconciler) awaitRemoval(d *inventory.Droplet) (isOver bool) {
 		return false // no deadline: that configuration never takes it out
 	}
 
+	if pr.awaitUnresponsiveNodes(d) {
+		return false
+	}
 	if isRemoved && !pr.view.MayBeRestored(d) {
 		return true
 	}
 	return !pr.notes.WaitUntil(pr.view.Deadline(d.Since, pr.view.Settings.RemoveDeadline))
+}
+
+// awaitUnresponsiveNodes reports whether a kept droplet must wait as a drain would, and schedules the end of that wait. After a restore of
+// the store, its record may predate a rollback that an unresponsive node's HAProxy still follows.
+func (pr *poolReconciler) awaitUnresponsiveNodes(d *inventory.Droplet) (mustWait bool) {
+	if d.KeptBy == 0 || pr.view.State.Restored == 0 || pr.pool.Stored().Worker {
+		return false
+	}
+	unresponsive := pr.view.UnresponsiveNodes(time.Duration(pr.pool.Policy.DrainDeadline))
+	return len(unresponsive) > 0 && pr.notes.WaitUntil(unresponsive[0].Until)
 }
 
 // pruneRemovals drops requested removals that have no record.
