@@ -20,6 +20,7 @@ import (
 	"github.com/doproxy/doproxy/cloud/dosim"
 	"github.com/doproxy/doproxy/cloud/dosim/machine/machinetest"
 	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/testutil/poll"
 	"github.com/doproxy/doproxy/internal/testutil/released"
 	"github.com/doproxy/doproxy/internal/testutil/rerun"
 )
@@ -266,12 +267,8 @@ func TestUpgradeCommandWithReplacement(t *testing.T) {
 	}
 	holder := u.holder(u.cluster.address)
 	u.destroy(slices.DeleteFunc(u.balancers(), func(d godo.Droplet) bool { return d.ID == holder })[0].ID)
-	eventually(t, "the replacement is created", func() error {
-		if len(u.balancers()) < 3 {
-			return errors.New("not yet")
-		}
-		return nil
-	})
+	sparing := poll.Pace{Interval: 2 * time.Second, Timeout: patience} // the test now shares the token's rate limit with the cluster
+	sparing.Until(t, "the replacement is created", func() bool { return len(u.balancers()) >= 3 })
 	u.upgrade(0, "doproxy-lb-4 already runs", nil, u.variant("next"), "--dry-run")
 	u.findMachines()
 	for _, m := range u.cluster.machines {
