@@ -24,18 +24,17 @@ func (s start) checkRun() *inventory.CheckRun {
 	return unlessEmpty(run)
 }
 
-// CheckRunAfterMaintenance returns the CheckRun of a pool whose manual maintenance has just ended. The checks that it kept from running
-// become pending.
+// CheckRunAfterMaintenance returns the CheckRun of a pool whose manual maintenance has just ended. All its checks become pending, because
+// the work during maintenance may have broken what passed before.
 func CheckRunAfterMaintenance(st *inventory.State, p *inventory.Pool) *inventory.CheckRun {
-	hasUntried := p.CheckRun != nil && len(p.CheckRun.Untried) > 0
-	if !hasUntried || serving.IsInMaintenance(p) {
+	if !isJudgedAsFirst(p, Intent{}) || IsFirstPending(p) || serving.IsInMaintenance(p) {
 		return p.CheckRun
 	}
-
-	run := start{st: st, current: p, next: p, last: CurrentRollout(st, p)}.openChecks()
-	run.IsPending = true
-	return unlessEmpty(run)
+	return unlessEmpty(inventory.CheckRun{Generation: CurrentRollout(st, p).Generation, Untried: checkPaths(p), IsPending: true})
 }
+
+// HasOpenChecks reports whether a pool has declared checks that have yet to pass.
+func HasOpenChecks(p *inventory.Pool) bool { return p.CheckRun != nil && unlessEmpty(*p.CheckRun) != nil }
 
 // checkRunDuringRollout returns the CheckRun after an intent that begins a rollout. It keeps the checks that this may leave open.
 func (s start) checkRunDuringRollout() *inventory.CheckRun {

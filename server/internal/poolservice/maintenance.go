@@ -96,13 +96,15 @@ func (s *Service) endMaintenance(st *inventory.State, p *inventory.Pool, caller 
 		next.ManualMaintenance = nil
 		// No backup has a later start, even if the nodes' clocks differ.
 		next.MaintenanceEnded = timing.Later(timing.StampNow(), timing.Later(manual.Since, p.MaintenanceEnded))
-		next.CheckRun = release.CheckRunAfterMaintenance(st, &next)
-		step.AwaitsChecks = release.IsCheckRunPending(&next) && !next.IsInMaintenance()
 		step.WatchesRequests = isReleasedSince(st, p, manual.Since) && !next.IsInMaintenance()
 		d.Event = &inventory.Event{Type: condition.PoolMaintenanceOff, Pool: p.Name,
 			Message: "the maintenance " + manual.String() + " ended, by request"}
 	} else if err := checkHasPage(p); err != nil {
 		return d, err
+	}
+	if p.ManualMaintenance != nil || release.HasOpenChecks(p) { // a repeated request must not succeed while they fail
+		next.CheckRun = release.CheckRunAfterMaintenance(st, &next)
+		step.AwaitsChecks = release.IsCheckRunPending(&next) && !next.IsInMaintenance()
 	}
 
 	s.Store.PutPool(&d.Txn, p, &next)
