@@ -45,14 +45,35 @@ func checkServing(s *session.Session, pools []*doproxyv1.PoolChange) error {
 
 // checkResponses fails for a pool that passes its health check, but fails requests.
 func checkResponses(s *session.Session, here *doproxyv1.GetStatusResponse, pools []*doproxyv1.PoolChange) error {
-	for _, problem := range here.GetHealth().GetProblems() {
+	problems := requestErrors(here, pools)
+	if len(problems) == 0 {
+		return nil
+	}
+	return s.Fail(fmt.Errorf("in pool %s, %s, so nothing was taken over", output.Sanitize(output.PoolID(problems[0].GetPool())),
+		output.Sanitize(problems[0].GetMessage())), retryTakeOver)
+}
+
+// warnOfFailedRequests warns of restored pools that fail requests. That is no error, because the requests may be from the outage that the
+// restore has ended.
+func warnOfFailedRequests(s *session.Session, pools []*doproxyv1.PoolChange) {
+	here, err := s.Status(1)
+	if err != nil { // the restore itself has succeeded
+		return
+	}
+	for _, problem := range requestErrors(here, pools) {
+		s.Warnf("pool %s is restored, but %s; see `doproxy status`", output.PoolID(problem.GetPool()), problem.GetMessage())
+	}
+}
+
+// requestErrors returns the problems of those pools that fail requests.
+func requestErrors(status *doproxyv1.GetStatusResponse, pools []*doproxyv1.PoolChange) (found []*doproxyv1.Condition) {
+	for _, problem := range status.GetHealth().GetProblems() {
 		isRestored := slices.ContainsFunc(pools, func(c *doproxyv1.PoolChange) bool { return c.GetPool().GetName() == problem.GetPool() })
 		if isRestored && problem.GetType() == string(inventory.EventPoolErrors) {
-			return s.Fail(fmt.Errorf("in pool %s, %s, so nothing was taken over", output.Sanitize(output.PoolID(problem.GetPool())),
-				output.Sanitize(problem.GetMessage())), retryTakeOver)
+			found = append(found, problem)
 		}
 	}
-	return nil
+	return found
 }
 
 // checkCertificates fails if HTTPS clients of a running original would get a self-signed certificate. A CA validates most names only

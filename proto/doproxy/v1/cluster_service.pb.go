@@ -1855,7 +1855,8 @@ type ApplyRequest struct {
 	RestoredMaintenance *ManualMaintenance `protobuf:"bytes,25,opt,name=restored_maintenance,json=restoredMaintenance,proto3" json:"restored_maintenance,omitempty"`
 	// The operation waits only until the pool serves, as a restore needs. It judges neither a first
 	// release, nor declared checks, nor the requests after a backend change, and it accepts adopted
-	// droplets that run another release. What is stored does not depend on this field.
+	// droplets that run another release. Its outcome "complete" therefore does not show that requests
+	// succeed. What is stored does not depend on this field, so a bad change is still rolled back.
 	AwaitServingOnly bool `protobuf:"varint,26,opt,name=await_serving_only,json=awaitServingOnly,proto3" json:"await_serving_only,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
