@@ -7,6 +7,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/client"
 	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/session"
@@ -47,12 +48,12 @@ func FollowChange(s *session.Session, operation string, pools int, show func(*Ch
 }
 
 // FollowStep waits for a change that has one step, and returns its last message. steps is for Plan. A command that is repeated with its
-// --request-id after a failure resumes waiting, because the cause may be fixed.
+// --request-id waits again, because the cluster may have recovered or failed since its first result.
 func FollowStep(s *session.Session, operation string, steps []change.Step) (last *doproxyv1.Operation, err error) {
 	err = FollowChange(s, operation, 1, func(c *Change) (err error) {
 		c.Plan(steps)
 		await := c.Await
-		if s.HasRequestID && hasStopped(c.Next().GetResult()) {
+		if s.HasRequestID && mayBeOutdated(c.Next().GetResult()) {
 			await = c.AwaitAgain
 		}
 
@@ -61,13 +62,22 @@ func FollowStep(s *session.Session, operation string, steps []change.Step) (last
 		}
 		return err
 	})
+	if s.HasRequestID && client.ReasonOf(err) == api.ReasonOverridden {
+		return last, s.Fail(err, "to make the change again, use a new --request-id")
+	}
 	return last, err
 }
 
-// hasStopped reports whether a step has ended with an error although its work may continue. result may be nil.
-func hasStopped(result *doproxyv1.Operation) bool {
-	isAbandoned := result.GetOutcome() == api.OutcomeSuperseded || result.GetOutcome() == api.OutcomeRolledBack
-	return result.GetState() == doproxyv1.Operation_STATE_FAILED && !isAbandoned
+// mayBeOutdated reports whether a step has a stored result that later events can change. result may be nil.
+func mayBeOutdated(result *doproxyv1.Operation) bool {
+	switch result.GetState() {
+	case doproxyv1.Operation_STATE_SUCCEEDED:
+		return true
+	case doproxyv1.Operation_STATE_FAILED:
+		return result.GetOutcome() != api.OutcomeSuperseded && result.GetOutcome() != api.OutcomeRolledBack
+	default:
+		return false
+	}
 }
 
 func (c *Change) readSteps() error {

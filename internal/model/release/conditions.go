@@ -57,6 +57,9 @@ func GroupConditions(st *inventory.State, p *inventory.Pool, now time.Time) (all
 // suspectTime is for how long failing requests are attributed to a rollout that ended with them.
 const suspectTime = time.Hour
 
+// mixedReportTime is how long after a rollout the nodes' reports may include requests to the previous release.
+const mixedReportTime = 2 * verdict.ReportSeconds * time.Second
+
 // EndedInOutage reports whether a rollout completed with most requests failing, as a rollback or although they succeeded before it.
 // For a rollback it is enough that clients fare worse.
 func EndedInOutage(r *inventory.Rollout) bool {
@@ -84,6 +87,9 @@ func MayBeSiteDown(st *inventory.State, r *inventory.Rollout, now time.Time) boo
 	}
 	if isWorkerPool(st, r.Pool) {
 		return IsHealthFailureShared(st.PoolDroplets(r.Pool))
+	}
+	if now.Sub(r.Since) < mixedReportTime {
+		return true
 	}
 	report := verdict.ReportOf(st, r.Pool)
 	if r.Guard.IsRegression && report.Ratio() >= verdict.Health.Ratio {

@@ -5,8 +5,11 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/change"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/progress"
 )
 
 // again returns an operation that judges the watched step by the present state, whatever result it has. It stores nothing, so that result
@@ -28,7 +31,11 @@ func (w *changeWatch) again(ctx context.Context, name string) (operation, error)
 
 	index := w.step - 1
 	var wait operation = func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
-		m, next, _, err := w.evaluateStep(st, index, w.stored.steps[index], now)
+		step := w.stored.steps[index]
+		m, next, _, err := w.evaluateStep(st, index, step, now)
+		if err == nil && m.GetState() == pb.Operation_STATE_SUCCEEDED {
+			err = laterReleaseError(st, step)
+		}
 		return m, next, err
 	}
 	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
@@ -37,4 +44,17 @@ func (w *changeWatch) again(ctx context.Context, name string) (operation, error)
 		}
 		return wait.at(name, st, now)
 	}, nil
+}
+
+// laterReleaseError returns an error if the pool no longer runs the generation that a step has rolled out.
+func laterReleaseError(st *inventory.State, step change.Step) error {
+	p := st.Pools.Get(step.Subject)
+	if !step.Kind.FollowsRollout() || step.Generation == 0 || p == nil {
+		return nil
+	}
+	current := st.Generation(p.Name, release.CurrentRollout(st, p).Generation)
+	if current == nil || current.Number <= step.Generation {
+		return nil
+	}
+	return progress.SupersededBy(p.Name, step.Generation, current, nil)
 }
