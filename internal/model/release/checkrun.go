@@ -34,7 +34,9 @@ func CheckRunAfterMaintenance(st *inventory.State, p *inventory.Pool) *inventory
 }
 
 // HasOpenChecks reports whether a pool has declared checks that have yet to pass.
-func HasOpenChecks(p *inventory.Pool) bool { return p.CheckRun != nil && unlessEmpty(*p.CheckRun) != nil }
+func HasOpenChecks(p *inventory.Pool) bool {
+	return p.CheckRun != nil && unlessEmpty(*p.CheckRun) != nil
+}
 
 // checkRunDuringRollout returns the CheckRun after an intent that begins a rollout. It keeps the checks that this may leave open.
 func (s start) checkRunDuringRollout() *inventory.CheckRun {
