@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
+	"github.com/doproxy/doproxy/fleet/autoscaler"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -37,7 +38,8 @@ func (w *world) recover() {
 	w.runHooks(func(h hooks) func() { return h.converge })
 	time.Sleep(5 * time.Minute)
 	w.awaitEnd(sizes)
-	if active := w.standing(); active != "" {
+	// The clients' long requests continue, and can double the mean response time of a quiet pool.
+	if active := w.standing(autoscaler.EventSlow); active != "" {
 		w.failf("all is well, and these conditions are active:\n%s", active)
 	}
 	w.checkDivergenceReported()

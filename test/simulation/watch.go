@@ -194,11 +194,13 @@ func (w *world) canReturn(entry *agenttest.Node) bool {
 		!slices.ContainsFunc(w.CurrentNodes(), isAway)
 }
 
-// standing returns the conditions that stand, each on a line.
-func (w *world) standing() string {
+// standing returns the conditions that stand, each on a line, except those of some types.
+func (w *world) standing(except ...inventory.EventType) string {
 	var lines []string
 	for _, c := range w.Conditions() {
-		lines = append(lines, fmt.Sprintf("%s: %s", c.Type, c.Message))
+		if !slices.Contains(except, c.Type) {
+			lines = append(lines, fmt.Sprintf("%s: %s", c.Type, c.Message))
+		}
 	}
 	return strings.Join(lines, "\n")
 }
