@@ -12,7 +12,7 @@ import (
 
 // The calls to DigitalOcean that are allowed within a minute. The account's limit is 250.
 const (
-	callsWhenIdle   = 15 // lists of droplets and reserved IPs, and the catalog
+	callsWhenIdle   = 16 // lists of droplets and reserved IPs, and the catalog
 	callsWhenBusy   = 30 // for polling, while a pool is not settled
 	callsPerDroplet = 4  // that changes its phase
 	callsPerEvent   = 10
