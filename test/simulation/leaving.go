@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -40,7 +41,7 @@ func (w *world) checkLeaving(state *inventory.State, p *poolModel) {
 			case !serves || d.Served.IsZero() || now.Sub(since) < steady || !w.isReachedByMost(d.Name):
 			case d.ReasonType == inventory.ReasonRemoved:
 				named = append(named, d)
-			case w.isExpendable(d): // it is worth no more than one that is down
+			case w.isExpendable(state, d): // it is worth no more than one that is down
 			default:
 				fresh = append(fresh, d)
 			}
@@ -72,13 +73,21 @@ func (w *world) checkLeaving(state *inventory.State, p *poolModel) {
 	}
 }
 
-// isExpendable reports whether a droplet that fails requests may leave without a replacement: as surplus, or because its release was
-// rejected. w.mu is held.
-func (w *world) isExpendable(d *inventory.Droplet) bool {
-	if !w.isOfFlawedRelease(d) {
-		return false
+// isExpendable reports whether a droplet may leave without a replacement: it is surplus and fails requests, or its release was rejected
+// and it has failed clients. w.mu is held.
+func (w *world) isExpendable(state *inventory.State, d *inventory.Droplet) bool {
+	if d.ReasonType == inventory.ReasonSurplus {
+		return w.isOfFlawedRelease(d)
 	}
-	return d.ReasonType == inventory.ReasonSurplus || d.Reason == "removed because its release was rejected"
+	rejections := release.RejectionsOf(state, state.Pools.Get(d.Pool), state.Rollouts.Get(d.Pool))
+	return rejections.Has(d) && w.hasFailedClients(d)
+}
+
+// hasFailedClients reports whether requests to a droplet have failed: for its release, in an outage, or on the way from a node. The nodes
+// cannot tell these apart. w.mu is held.
+func (w *world) hasFailedClients(d *inventory.Droplet) bool {
+	_, wasInOutage := w.failing[int(d.ID)]
+	return w.isOfFlawedRelease(d) || wasInOutage || w.countCutFrom(d.Name) > 0
 }
 
 // dismiss takes in which droplets are rightly out of reach for clients: one that a request named before it ever served, and one that is to

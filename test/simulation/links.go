@@ -70,13 +70,17 @@ func (w *world) reaches(n *agenttest.Node, droplet string) bool {
 
 // isReachedByMost says whether half of the load balancers or more have reached a droplet for some time. w.mu is held.
 func (w *world) isReachedByMost(droplet string) bool {
-	cut := 0
+	return 2*w.countCutFrom(droplet) <= len(w.CurrentNodes())
+}
+
+// countCutFrom counts the nodes that do not reach a droplet, or recently did not. w.mu is held.
+func (w *world) countCutFrom(droplet string) (cut int) {
 	for _, n := range w.CurrentNodes() {
 		if n == w.outage.node || time.Now().Before(w.cuts.end(link{n, droplet}).Add(steady)) {
 			cut++
 		}
 	}
-	return 2*cut <= len(w.CurrentNodes())
+	return cut
 }
 
 // nameOf returns the name of a droplet.

@@ -181,7 +181,7 @@ type world struct {
 	// inRotation is since when most HAProxies send requests to a droplet, by name.
 	inRotation map[string]time.Time
 	reached    map[Situation]bool
-	// failing are the droplets whose requests fail for a reason other than their release, by ID.
+	// failing are the droplets whose requests fail for a reason other than their release, by ID. It is false for those that did.
 	failing map[int]bool
 }
 
