@@ -106,3 +106,25 @@ func TestFirstContainerOfASourceFailsWithoutLeavingItsWorker(t *testing.T) {
 		s.wantList("the workers after a fix", s.running("jobs"), "v2")
 	})
 }
+
+func TestSourceKeepsItsSizeWhenOnlyItsLinkedPoolFailsRequests(t *testing.T) {
+	const api = "- {name: api, min: 1, backend: {hosts: [api.test], health_path: /health}, " +
+		"template: {tags: [is-api], container: {from: shop, port: 8080}}}\n"
+	run(t, shop("min: 4, rollout: {keep_previous: 0s, max_surge: 2}")+api, func(s site) {
+		s.script("api", "v2", dosim.Behaviour{NoApp: true}) // until shop has lost old droplets
+		s.expect(0, "deploy shop shop:v2 --no-wait")
+		s.awaitVersions("v1", "v1", "v2", "v2")
+		s.script("api", "v2", failsAll)
+
+		fewest := 4
+		for range 5 * time.Minute / time.Second {
+			fewest = min(fewest, len(s.servers()))
+			time.Sleep(time.Second)
+		}
+		if fewest != 4 {
+			s.t.Errorf("only %d droplets of shop served for a while, want 4 throughout", fewest)
+		}
+		s.wantList("serving", s.serving(), "v1", "v1", "v1", "v1")
+		s.expect(0, "rollout history shop", "in pool api")
+	})
+}

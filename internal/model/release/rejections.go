@@ -89,10 +89,10 @@ func WasRejected(st *inventory.State, d *inventory.Droplet) bool {
 	return g != nil && IsRejected(st, g)
 }
 
-// FailedItsClients reports whether the guard has rejected a droplet's release, for its requests or its probes.
+// FailedItsClients reports whether the guard has rejected a droplet's release, for the requests or probes of its own pool.
 func FailedItsClients(st *inventory.State, d *inventory.Droplet) bool {
 	g := st.Generation(d.Pool, d.Generation)
-	return g != nil && Reason(g.FailureReason).IsOfGuard()
+	return g != nil && Reason(g.FailureReason).IsOfGuard() && FailedPool(g) == d.Pool
 }
 
 // isRejectedInSource reports whether a linked pool's generation has a release that its source has since rejected.
