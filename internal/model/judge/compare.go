@@ -139,11 +139,8 @@ func (r responses) mayBeWorse(now time.Time, limit float64) bool {
 	if all := r.since(time.Time{}, limit); all.isRepeated() && r.haveFailuresMoved(all) {
 		return false
 	}
-	usual := r.before.Ratio()
-	if r.hasOld {
-		usual = max(usual, total(r.old).Ratio())
-	}
 
+	usual := r.usualRatio()
 	for _, start := range []time.Time{{}, now.Add(-RecentSpan), now.Add(-down.Span)} {
 		c := r.since(start, limit)
 		hasMore := c.old.Failures == 0 || above(c.latest, c.old) >= slightly
@@ -152,6 +149,19 @@ func (r responses) mayBeWorse(now time.Time, limit float64) bool {
 		}
 	}
 	return false
+}
+
+// usualRatio returns the share of requests that would fail without the change.
+func (r responses) usualRatio() float64 {
+	if !r.hasOld {
+		return r.before.Ratio()
+	}
+	old := total(r.old)
+	if r.areShared {
+		return max(r.before.Ratio(), old.Ratio())
+	}
+	// The few requests before the change may have been unlucky, and the old side has got the same ones since.
+	return max(r.before.Add(old).Ratio(), old.Ratio())
 }
 
 // findOutage returns the latest requests of both sides, if both have begun to fail most of them.

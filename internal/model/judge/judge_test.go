@@ -147,6 +147,14 @@ func TestProbesAreComparedDespiteTheirBaseline(t *testing.T) {
 	}
 }
 
+func TestUnluckyBaselineDoesNotEndTheWait(t *testing.T) {
+	const age = 6 * time.Second
+	unlucky := probing.Evidence{Before: counts(5, 4), New: steady(age, 1, 1), Old: steady(age, 1, 0), Failure: failing.Failure}
+	if got := (change{Evidence: Evidence{Probes: unlucky}, rules: as(Ahead), age: age}).judge(); got.Verdict != Pending {
+		t.Errorf("got %s (%s), want pending", got.Verdict, got.Message)
+	}
+}
+
 func TestWaitHasAnEnd(t *testing.T) {
 	got := change{Evidence: Evidence{New: failsOne, Old: works}}.judge()
 	if want := began.Add(5 * time.Minute); !got.Until.Equal(want) {
