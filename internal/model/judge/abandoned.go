@@ -26,6 +26,9 @@ func (t trial) withAbandoned() trial {
 		t.New.Clients = t.New.Clients.Add(i.Time, i.Counts)
 	}
 
+	if t.Role == Instead {
+		t.abandonedBefore = min(t.Before.Abandoned, t.Before.Clients.Requests-t.Before.Clients.Failures)
+	}
 	t.New.Abandoned = max(0, t.New.Abandoned-total(t.New.Departures).Failures)
 	if len(t.New.FailingPaths) == 0 {
 		t.New.FailingPaths = t.New.AbandonedPaths

@@ -24,6 +24,8 @@ type trial struct {
 	Rules
 
 	now time.Time
+	// abandonedBefore count as failures in a comparison with the time before. It is 0 unless those of the new side do too.
+	abandonedBefore int64
 }
 
 func (t trial) decide() Result {
@@ -45,6 +47,7 @@ func (t trial) decide() Result {
 
 func (t trial) clients() responses {
 	r := responses{latest: t.New.Clients, old: t.Old.Clients, before: t.Before.Clients, hasOld: t.Role != Instead}
+	r.before.Failures += t.abandonedBefore
 	r.areShared = r.hasOld
 	r.isLimitAbsolute = t.IsLimitBinding && !r.hasOld && r.before.Failures == 0
 	return r
