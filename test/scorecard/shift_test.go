@@ -70,6 +70,13 @@ func TestShiftIsJudged(t *testing.T) {
 			&Situation{Shared: []Rule{{Path: "/api", From: 20 * time.Second, Until: time.Minute, Status: 500}}, Mix: api, script: shiftWithCheck},
 			1, 0, true, `for the end of an outage`,
 		},
+		"hangs, and clients leave at once": {
+			&Situation{New: with(Rule{Takes: forever}), Mix: []Request{{Path: "/", Patience: 2 * time.Second}}}, 1, 1, false, `rolled back: `,
+		},
+		"API hangs, and clients leave at once": {
+			&Situation{New: with(Rule{Path: "/api", Takes: forever}), Mix: []Request{{Path: "/api", Patience: 2 * time.Second}}},
+			1, 0, true, `unverified: `,
+		},
 		"few errors": {Find("15% give 500"), 1, 1, false, `rolled back: \d+ of \d+ requests failed in pool next, and 0 of \d+ before`},
 		"few errors in steps": {
 			&Situation{New: with(Rule{Status: 500, Share: 0.03}), Flags: inSteps}, 10, 1, false,

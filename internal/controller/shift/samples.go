@@ -94,8 +94,10 @@ func countPool(
 		return analysis.Total(sample), "servers"
 	}
 
+	// A request without a response is no success, however soon its client has left.
+	ofServers := analysis.Total(sample)
 	counted = verdict.WholePool(sample)
-	counted.Abandoned = analysis.Total(sample).Abandoned
-	counted.Unfinished = waiting(sample) + counted.Abandoned // one that hangs would count as a success
+	counted.Abandoned = ofServers.Abandoned
+	counted.Unfinished = ofServers.Unfinished + int64(sample.Queued)
 	return counted, "pool"
 }
