@@ -48,6 +48,9 @@ func (t trial) hasMoreAbandoned() bool {
 	}
 	start := t.New.Departures[first].Time
 	latest := t.New.Departures.Since(start)
+	if t.Role == Instead { // clients leave before slow responses arrive, so the first requests that end overstate their share
+		latest.Requests += t.New.Open
+	}
 	old := t.oldDepartures(start)
 	return above(latest, old) >= clearOfOld && !isSimilar(old.Ratio(), latest.Ratio())
 }

@@ -43,18 +43,26 @@ func TestAbandonedRequestsAreCompared(t *testing.T) {
 	}
 }
 
-func TestAbandonedRequestsBeforeTheChangeCountToo(t *testing.T) {
+func TestAbandonedRequestsAreComparedWithTheTimeBefore(t *testing.T) {
 	// Clients leave in a cluster, after some successes. Altogether they are 9 of 29.
 	latest := Side{Clients: steady(20*time.Second, 2, 0), Departures: steady(20*time.Second, 2, 0)}
 	for i, abandoned := range []int64{2, 2, 3, 2} {
 		latest.Departures = latest.Departures.Add(began.Add(time.Duration(22+2*i)*time.Second), counts(abandoned, abandoned))
 	}
-	asShift := func(r *Rules) { *r = Rules{MaxErrorRate: 0.05, Role: Instead, IsLimitBinding: true, Patience: time.Minute} }
+	asShift := func(r *Rules) { r.MaxErrorRate, r.Role, r.IsLimitBinding = 0.05, Instead, true }
 
-	for abandoned, want := range map[int64]Verdict{0: Bad, 4: Pending} {
-		evidence := Evidence{New: latest, Before: Before{Clients: counts(41, 0), Abandoned: abandoned}}
-		if got := (change{Evidence: evidence, rules: asShift, age: 28 * time.Second}).judge(); got.Verdict != want {
-			t.Errorf("with %d of 41 abandoned before: got %s (%s), want %s", abandoned, got.Verdict, got.Message, want)
+	for name, test := range map[string]struct {
+		abandonedBefore, open int64
+		want                  Verdict
+	}{
+		"none before":           {0, 0, Bad},
+		"some before":           {4, 0, Pending},
+		"most may yet complete": {0, 50, Pending},
+	} {
+		latest.Open = test.open
+		evidence := Evidence{New: latest, Before: Before{Clients: counts(41, 0), Abandoned: test.abandonedBefore}}
+		if got := (change{Evidence: evidence, rules: asShift, age: 28 * time.Second}).judge(); got.Verdict != test.want {
+			t.Errorf("%s: got %s (%s), want %s", name, got.Verdict, got.Message, test.want)
 		}
 	}
 }
