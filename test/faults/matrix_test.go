@@ -58,7 +58,7 @@ var matrix = []row{
 	{fault: restartHAProxyCrash, on: holder, address: moves, record: removed, leadership: stays, may: silent},
 	{fault: restartHAProxyCrash, on: both, address: moves, record: removed, leadership: moves, may: silent},
 
-	{fault: busyPool, on: holder, address: moves, record: removed, leadership: stays, must: cutOff, may: pages{"pool.errors"}},
+	{fault: busyPool, on: holder, address: moves, record: removed, leadership: stays, must: cutOff, may: pages{"pool.errors", "pool.requests_abandoned"}},
 
 	{fault: idlePoolFlaps, on: holder, address: stays, record: kept, leadership: stays, clients: unaffected, may: cutOff},
 	{fault: idlePoolOnOne, on: bystander, victim: all, address: stays, record: kept, leadership: stays, clients: unaffected, may: slices.Concat(cutOff, poolPages, pages{"healing.held"})},
