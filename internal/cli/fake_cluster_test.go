@@ -18,6 +18,7 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/render"
+	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/inventory"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -110,10 +111,11 @@ func (f *fake) ListNodes(_ context.Context, req *doproxyv1.ListNodesRequest) (*d
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if req.GetPageToken() == "" && len(f.nodes) > 1 {
-		return &doproxyv1.ListNodesResponse{Nodes: f.nodes[:1], NextPageToken: "1"}, nil
+	nodes := lists.Map(f.nodes, f.diagnosedNode)
+	if req.GetPageToken() == "" && len(nodes) > 1 {
+		return &doproxyv1.ListNodesResponse{Nodes: nodes[:1], NextPageToken: "1"}, nil
 	}
-	return &doproxyv1.ListNodesResponse{Nodes: f.nodes[min(1, len(f.nodes)-1):]}, nil
+	return &doproxyv1.ListNodesResponse{Nodes: nodes[min(1, len(nodes)-1):]}, nil
 }
 
 func (f *fake) node(name string) (*doproxyv1.Node, error) {
@@ -198,7 +200,10 @@ func (f *fake) GetNode(_ context.Context, req *doproxyv1.GetNodeRequest) (*dopro
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	n, err := f.node(req.GetName())
-	return proto.CloneOf(n), err
+	if err != nil {
+		return nil, err
+	}
+	return f.diagnosedNode(n), nil
 }
 
 // RestartAgent restarts an agent at once.

@@ -201,6 +201,7 @@ func (f *fake) count(p *doproxyv1.Pool) *doproxyv1.Pool {
 			p.Starting++
 		}
 	}
+	p.SteadyCostHourlyMicros = new(p.GetCostHourlyMicros())
 	return proto.Clone(p).(*doproxyv1.Pool)
 }
 
@@ -608,7 +609,7 @@ func (f *fake) GetPool(_ context.Context, req *doproxyv1.GetPoolRequest) (*dopro
 	if err != nil {
 		return nil, err
 	}
-	return f.count(p), nil
+	return f.diagnosedPool(p), nil
 }
 
 func (f *fake) ListPools(_ context.Context, req *doproxyv1.ListPoolsRequest) (*doproxyv1.ListPoolsResponse, error) {
@@ -617,9 +618,9 @@ func (f *fake) ListPools(_ context.Context, req *doproxyv1.ListPoolsRequest) (*d
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	res := &doproxyv1.ListPoolsResponse{}
+	res := &doproxyv1.ListPoolsResponse{Full: req.GetFull()}
 	for _, p := range f.pools {
-		res.Pools = append(res.Pools, f.count(p))
+		res.Pools = append(res.Pools, f.diagnosedPool(p))
 	}
 	return res, nil
 }
@@ -720,6 +721,8 @@ func (f *fake) GetStatus(_ context.Context, req *doproxyv1.GetStatusRequest) (*d
 		res.Pools = append(res.Pools, f.count(p))
 		res.CostHourlyMicros += p.GetCostHourlyMicros()
 	}
+	res.SteadyCostHourlyMicros = new(res.GetCostHourlyMicros())
+	res.Health = f.health()
 	return proto.Clone(res).(*doproxyv1.GetStatusResponse), nil
 }
 

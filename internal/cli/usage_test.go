@@ -78,7 +78,6 @@ func TestStatusOfAPausedPool(t *testing.T) {
 	b := newBench(t)
 	b.width = 200
 	b.fake.pools[0].Pause = &doproxyv1.Pause{Reason: "database upgrade"}
-	b.fake.conditions = []*doproxyv1.Condition{{Type: "pool.paused", Pool: "pools/web", Message: "pool web is paused; go on with doproxy resume web"}}
 	if got := b.run("status"); strings.Count(got.out, "doproxy resume web") != 1 || !strings.Contains(got.out, "(database upgrade)") {
 		t.Errorf("status gave\n%s", got.out)
 	}
@@ -90,10 +89,6 @@ func TestStatusOfAPoolPausedAndStopped(t *testing.T) {
 	b.width = 200
 	b.fake.pools[0].Pause = &doproxyv1.Pause{Reason: "database upgrade"}
 	b.fake.pools[0].CreateBackoff = &doproxyv1.CreateBackoff{StopTime: timestamppb.New(epoch), Failures: 10, Message: "10 failures in a row"}
-	b.fake.conditions = []*doproxyv1.Condition{
-		{Type: "pool.paused", Pool: "pools/web", Message: "pool web is paused"},
-		{Type: "pool.stopped", Pool: "pools/web", Message: "pool web creates nothing: 10 failures in a row"},
-	}
 	if got := b.run("status"); strings.Count(got.out, "10 failures in a row") != 1 || !strings.Contains(got.out, "(database upgrade)") {
 		t.Errorf("status gave\n%s", got.out)
 	}
