@@ -89,7 +89,7 @@ test-programs: test-dependencies ## install and build everything that the core a
 .PHONY: test-full-programs
 test-full-programs:
 	@MAKEFLAGS= $(MAKE) --no-print-directory ARCHITECTURES='$(ARCHITECTURES)' \
-	  test-package-programs package released-sample $(FULL_TOOLS:%=bin/%) node-client
+	  test-package-programs package released $(FULL_TOOLS:%=bin/%) node-client
 
 .PHONY: test-disks
 test-disks:
@@ -267,26 +267,28 @@ generate: bin/buf bin/protoc-gen-go bin/protoc-gen-go-grpc bin/protoc-gen-openap
 	$(GO) test ./proto -run TestOpenAPI -update
 	$(GO) test ./internal/app -run TestCommandReference -update
 
-# The API, commands, records and files of these commits keep working in every later one. To compare the APIs with another commit:
+# The API, commands, records and files of this commit keep working in every later one. To compare the APIs with another commit:
 # make breaking RELEASED=main
 RELEASED := $(shell cat internal/testutil/released/commits.txt)
-# 1a135a5 offered no Go package for import.
-GO_RELEASED = $(filter-out 1a135a5%,$(RELEASED))
+# The Go packages that docs/api.md, its example and docs/simulator.md show. All others may change.
+GO_API := client api proto/doproxy/v1 cloud/dosim cloud/dosim/openapitest cloud/dosim/machine cloud/dosim/machine/machinetest
+# Buf exits with this code if it has findings. Their positions change with every edit, and so are cut off.
+BUF_FINDINGS := 100
 .PHONY: breaking
-breaking: bin/buf bin/apicheck ## fail if the gRPC API or an importable Go package breaks clients of a released version
+breaking: bin/buf bin/apicheck ## fail if the gRPC API or a documented Go package breaks clients of the latest release
 	@tools/require-commits $(RELEASED)
 	@set -o pipefail; status=0; \
-	for commit in $(RELEASED); do \
-	  echo "gRPC API against $$commit"; git archive $$commit buf.yaml proto | bin/buf breaking --against -#format=tar || status=1; \
-	done; \
-	for commit in $(GO_RELEASED); do \
-	  echo "Go API against $$commit"; tools/apidiff/check.sh bin/apicheck $$commit || status=1; \
-	done; \
+	echo "gRPC API against $(RELEASED)"; \
+	git archive $(RELEASED) buf.yaml proto | { bin/buf breaking --against -#format=tar || [ $$? = $(BUF_FINDINGS) ]; } | \
+	  sed -E 's/^[^:]*:[0-9]+:[0-9]+://' | tools/reject-breaks grpc || status=1; \
+	echo "Go API against $(RELEASED)"; \
+	tools/apidiff/check.sh bin/apicheck $(RELEASED) $(GO_API) || status=1; \
 	exit $$status
 
 .PHONY: record-release
 record-release: ## add this version to the golden files of released versions, once its commit is in internal/testutil/released/commits.txt
 	$(GO) test -vet=off $$(grep -rl --include='*_test.go' -e 'released\.Check' -e 'released\.IsRecording' . | xargs -n1 dirname | sort -u) -run '^TestReleased' -release
+	sed -i '/^$$/,$$d' internal/testutil/released/breaks.txt
 
 # $(call PACKAGES_WITH,REGEX) returns the packages whose code matches.
 PACKAGES_WITH = $(sort $(dir $(shell grep -rlE '$1' --include='*.go' --exclude-dir=bin --exclude-dir=testdata .)))
@@ -373,15 +375,13 @@ bin/versitygw: PACKAGE = github.com/versity/versitygw/cmd/versitygw
 # They still share the compiled standard library with everything else.
 bin/grpcurl bin/versitygw: TOOL_FLAGS = $(UNOPTIMIZED) -gcflags=std=-dwarf=false
 
-.PHONY: released released-sample
-released: released-sample $(RELEASED:%=bin/released/%/doproxy) ## bin/released: the programs of each released version, from which tests upgrade
-
-# The full tier runs clusters of the latest release, and the Raft store of every release.
-released-sample: bin/released/$(lastword $(RELEASED))/doproxy $(RELEASED:%=bin/released/%/raft.test)
+.PHONY: released
+RELEASED_PROGRAMS := $(addprefix bin/released/$(RELEASED)/,doproxy raft.test)
+released: $(RELEASED_PROGRAMS) ## bin/released: the programs of the latest release, from which tests upgrade
 
 # A released commit never changes, so all checkouts share its programs, and `make clean` keeps them.
 RELEASE_CACHE := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/doproxy/released/$(shell uname -m)
-$(RELEASED:%=bin/released/%/doproxy) $(RELEASED:%=bin/released/%/raft.test): bin/released/%: $(RELEASE_CACHE)/%
+$(RELEASED_PROGRAMS): bin/released/%: $(RELEASE_CACHE)/%
 	@mkdir -p bin/released && ln -sfn $(<D) $(@D)
 
 $(RELEASE_CACHE)/%:

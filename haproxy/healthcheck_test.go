@@ -192,13 +192,9 @@ func TestGRPCHealthCheckDuringRollout(t *testing.T) {
 
 func TestGRPCHealthCheckNeedsTemplateSupport(t *testing.T) {
 	t.Parallel()
-	released, err := haproxy.TemplateFile("testdata/released/dc785d52.cfg.tmpl")()
-	if err != nil {
-		t.Fatal(err)
-	}
 	cfg := newRig(t).cfg
 	cfg.Backends[0].Options.HealthProtocol = "grpc"
-	if _, err := haproxy.Render(released, cfg); !strings.Contains(fmt.Sprint(err), "backend.health_protocol") {
+	if _, err := haproxy.Render(must(haproxy.ParseTemplate(formerTemplate)), cfg); !strings.Contains(fmt.Sprint(err), "backend.health_protocol") {
 		t.Errorf("got %v, want an error that names the option", err)
 	}
 }

@@ -13,7 +13,6 @@ import (
 
 	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/internal/model/routing"
-	"github.com/doproxy/doproxy/internal/testutil/released"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -248,11 +247,8 @@ func TestMatchersAtTheLimit(t *testing.T) {
 func TestMatchersNeedTheirTemplateRules(t *testing.T) {
 	cfg := newRig(t).cfg
 	cfg.Backends = []haproxy.Backend{{Name: "web", Options: inventory.Backend{Routes: []inventory.Route{{Path: "/", Exact: true}}}}}
-	for _, version := range released.Versions()[:3] {
-		tmpl := must(haproxy.TemplateFile(releasedTemplate(version))())
-		if _, err := haproxy.Render(tmpl, cfg); err == nil || !strings.Contains(err.Error(), ".MatcherRules") {
-			t.Errorf("the template of %s: %v", version.Name(), err)
-		}
+	if _, err := haproxy.Render(must(haproxy.ParseTemplate(formerTemplate)), cfg); !strings.Contains(fmt.Sprint(err), ".MatcherRules") {
+		t.Errorf("a template without the rules: got %v, want an error that names .MatcherRules", err)
 	}
 	const rules, late = "{{- range .MatcherRules }}\n    {{ . }}\n{{- end }}\n", "{{- range .RequestRules }}"
 	moved := strings.Replace(strings.Replace(haproxy.DefaultTemplate(), rules, "", 1), late, rules+late, 1)

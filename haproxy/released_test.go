@@ -18,7 +18,8 @@ import (
 func TestReleasedTemplates(t *testing.T) {
 	binary := need.Installed(t, "haproxy")
 	if released.IsRecording() {
-		if err := os.WriteFile(releasedTemplate(released.Newest()), []byte(haproxy.DefaultTemplate()), 0o600); err != nil {
+		file := "testdata/released/" + released.Newest().Name() + ".cfg.tmpl"
+		if err := os.WriteFile(file, []byte(haproxy.DefaultTemplate()), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -26,18 +27,14 @@ func TestReleasedTemplates(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatalf("%d golden files, %v", len(files), err)
 	}
-	for _, version := range released.Versions() {
+	released.RunFixtures(t, "testdata/released/*.cfg.tmpl", func(t *testing.T, template string) {
 		for _, file := range files {
-			t.Run(version.Name()+"/"+strings.TrimSuffix(filepath.Base(file), ".golden"), func(t *testing.T) {
+			t.Run(strings.TrimSuffix(filepath.Base(file), ".golden"), func(t *testing.T) {
 				t.Parallel()
-				checkTemplate(t, binary, releasedTemplate(version), file)
+				checkTemplate(t, binary, template, file)
 			})
 		}
-	}
-}
-
-func releasedTemplate(v released.Version) string {
-	return "testdata/released/" + v.Name() + ".cfg.tmpl"
+	})
 }
 
 // checkTemplate renders the configuration at the head of a golden file, and has HAProxy check the result.

@@ -52,7 +52,7 @@ func TestOptionsAreChecked(t *testing.T) {
 func TestTemplateWarning(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
-	write := r.template(must(haproxy.TemplateFile("testdata/released/1a135a5d.cfg.tmpl")()).Root.String())
+	write := r.template(must(haproxy.TemplateFile("testdata/former.cfg.tmpl")()).Root.String())
 	r.serveHandler(mirrorRequest, inventory.Backend{Hosts: []string{"a.test", "b.test"}, Balance: "leastconn", Fall: 1000})
 	expect := func(problems ...string) {
 		t.Helper()

@@ -42,15 +42,13 @@ func TestReleasedRecords(t *testing.T) {
 	if released.IsRecording() {
 		writeRecords(t, releasedFile(released.Newest()))
 	}
-	for _, version := range released.Versions() {
-		t.Run(version.Name(), func(t *testing.T) {
-			for key, value := range readObject[json.RawMessage](t, releasedFile(version)) {
-				if got := rewritten(t, key, value); !reflect.DeepEqual(parsed(t, got), parsed(t, value)) {
-					t.Errorf("%s is written as\n%s\nand not as\n%s", key, got, value)
-				}
+	released.RunFixtures(t, "testdata/released/*.json", func(t *testing.T, file string) {
+		for key, value := range readObject[json.RawMessage](t, file) {
+			if got := rewritten(t, key, value); !reflect.DeepEqual(parsed(t, got), parsed(t, value)) {
+				t.Errorf("%s is written as\n%s\nand not as\n%s", key, got, value)
 			}
-		})
-	}
+		}
+	})
 }
 
 // TestFormerRecords: no member is lost of the records that clusters of version 7855c8d had in each store. TestFormerData of each store

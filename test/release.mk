@@ -21,7 +21,6 @@ release-examples: examples
 release-workers: bin/examples/servers/bin/gitea
 release-old-releases: test-core-programs released bin/doproxy-later
 release-machines: bin/keepalived-debs
-release-upgrades: released
 release-live-rehearsal: bin/live.test
 
 release-matrices: PROPERTY_CASES = 50

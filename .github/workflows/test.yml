@@ -22,15 +22,14 @@ jobs:
     steps:
       - uses: actions/checkout@v7
         with:
-          fetch-depth: 0 # upgrade tests build the released commits
+          fetch-depth: 0 # upgrade tests build the released commit
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/cache@v6
         if: ${{ !inputs.part || inputs.part == 'old-releases' }}
         with:
           path: ~/.cache/doproxy/released
-          key: released-${{ inputs.part == 'old-releases' && 'all' || 'sample' }}-${{ hashFiles('internal/testutil/released/commits.txt') }}
-          restore-keys: released-
+          key: released-${{ hashFiles('internal/testutil/released/commits.txt') }}
       - run: .ci/run
         if: ${{ !inputs.part }}
       - run: make test-release PARTS="$PART"

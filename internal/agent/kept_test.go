@@ -10,7 +10,6 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/cloud/dosim"
-	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/inventorytest"
 	"github.com/doproxy/doproxy/test/agenttest"
 )
@@ -183,12 +182,6 @@ func TestKeptDropletsYield(t *testing.T) {
 			c.Doproxy("create", "--pool", "web")
 		}, want: grown},
 		"a full account": {account: 5, act: func(c keptRig) { c.Doproxy("scale", "web=4") }, want: "web-2 web-3 web-4 web-5"},
-		"an older version": {act: func(c keptRig) {
-			c.Nodes[0].Stop()
-			c.Nodes[0].Install(agenttest.Binary{Version: "old", MissingFeatures: inventory.KnownFeatures() - 190}) // as fb10ad2e
-			c.Nodes[0].Start()
-			time.Sleep(15 * time.Second)
-		}, want: "web-2 web-3"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			runKept(t, agenttest.Options{Cloud: dosim.Options{DropletLimit: test.account}}, dosim.ContainerBehaviour{}, func(c keptRig) {

@@ -12,21 +12,18 @@ import (
 
 // TestReleasedFile: the file of each released version, which sets all keys that can be set together, is accepted unchanged.
 func TestReleasedFile(t *testing.T) {
-	name := func(v released.Version) string { return "testdata/released/" + v.Name() + ".yml" }
 	if released.IsRecording() {
-		if err := os.WriteFile(name(released.Newest()), uncommentedExample(t), 0o600); err != nil {
+		if err := os.WriteFile("testdata/released/"+released.Newest().Name()+".yml", uncommentedExample(t), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for _, version := range released.Versions() {
-		t.Run(version.Name(), func(t *testing.T) {
-			data, err := os.ReadFile(name(version))
-			if err != nil {
-				t.Fatal(err)
-			}
-			mustParse(t, string(data), docsWorld())
-		})
-	}
+	released.RunFixtures(t, "testdata/released/*.yml", func(t *testing.T, file string) {
+		data, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		mustParse(t, string(data), docsWorld())
+	})
 }
 
 // uncommentedExample returns deploy/doproxy.yml with all its keys enabled and without its prose. TestExample checks that it lacks no key.

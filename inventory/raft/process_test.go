@@ -108,14 +108,6 @@ func (r *Remote) Leads(_ None, leads *bool) error {
 	return nil
 }
 
-// HasAuthority says whether the store still has the key of an authority, as earlier versions
-// need it.
-func (r *Remote) HasAuthority(_ None, has *bool) error {
-	m := r.n.state.Load().replica
-	*has = m == nil || m.registry.HasAuthority()
-	return nil
-}
-
 func (r *Remote) StepDown(_ None, _ *None) error { return r.n.StepDown(context.Background()) }
 
 func (r *Remote) Healthy(_ None, voters *int) error {

@@ -10,26 +10,18 @@ import (
 	"github.com/doproxy/doproxy/internal/testutil/released"
 )
 
-// TestUpgrade: members of each released version form one store with a member of this one, whichever leads, and each keeps its data when
+// TestUpgrade: members of the latest release form one store with a member of this one, whichever leads, and each keeps its data when
 // it is upgraded. A released member is the test binary of this package at that commit.
 //
 //test:tier full (old releases)
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
-	for _, version := range released.Versions() {
-		t.Run(version.Name(), func(t *testing.T) {
-			t.Parallel()
-			upgradeFrom(t, need.Built(t, version.Program("raft.test")))
-		})
-	}
-}
-
-func upgradeFrom(t *testing.T, former string) {
+	previous := need.Built(t, released.Newest().Program("raft.test"))
 	all := newProcesses(t, func(o *memberOptions) {
 		o.Secured = true
 		o.SnapshotEntries = 50 // so that snapshots of each version are read by the other
 		if o.Name != "lb2" {
-			o.program = former
+			o.program = previous
 		}
 	})
 	w := &workload{cluster: &cluster{T: t}, ask: all.ask}
@@ -55,16 +47,6 @@ func upgradeFrom(t *testing.T, former string) {
 		p.start()
 		all.healthy(t, 3)
 	}
-	eventually(t, "members need no authority any more", func() error {
-		for _, p := range all {
-			has := true
-			if err := p.call("HasAuthority", None{}, &has); err != nil || has {
-				return fmt.Errorf("%s has it: %t, %w", p.Name, has, err)
-			}
-		}
-		return nil
-	})
-	all.healthy(t, 3)
 	cancel()
 	w.check()
 	all.same(t)

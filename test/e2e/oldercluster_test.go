@@ -8,22 +8,13 @@ import (
 	"github.com/doproxy/doproxy/internal/testutil/released"
 )
 
-// TestOlderCluster: the command line of this version follows its work to the end on a cluster of each released version. The nodes of
-// the oldest do not know operations.
+// TestOlderCluster: the command line of this version follows its work to the end on a cluster of the latest release.
 //
 //test:schedule idle
 //test:part old-releases
 func TestOlderCluster(t *testing.T) {
 	t.Parallel()
-	for _, version := range released.Sample() {
-		t.Run(version.Name(), func(t *testing.T) {
-			t.Parallel()
-			followOnOlderCluster(t, startWith(t, program(t, version.Program("doproxy")), "--desired", "2"))
-		})
-	}
-}
-
-func followOnOlderCluster(t *testing.T, c *cluster) {
+	c := startWith(t, program(t, released.Newest().Program("doproxy")), "--desired", "2")
 	c.follows(2)
 	follow := func(last string, args ...string) {
 		t.Helper()

@@ -17,21 +17,13 @@ import (
 )
 
 // TestNodeRestart: another version is installed in place of the one that runs, and one command brings all agents to it, while
-// clients are served by the same HAProxies as before. First that is this version in place of each released one, then a later one:
+// clients are served by the same HAProxies as before. First that is this version in place of the latest release, then a later one:
 // its restarts go on when the terminal closes that asked for them.
 //
 //test:part old-releases
 func TestNodeRestart(t *testing.T) {
 	t.Parallel()
-	for _, version := range released.Sample() {
-		t.Run(version.Name(), func(t *testing.T) {
-			t.Parallel()
-			restartFrom(t, program(t, version.Program("doproxy")))
-		})
-	}
-}
-
-func restartFrom(t *testing.T, previous string) {
+	previous := program(t, released.Newest().Program("doproxy"))
 	dir := t.TempDir()
 	installed, next := filepath.Join(dir, "doproxy"), filepath.Join(dir, "next")
 	install := func(path, from string) {

@@ -4,13 +4,11 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
 	"github.com/doproxy/doproxy/haproxy/runtime"
-	"github.com/doproxy/doproxy/internal/testutil/released"
 )
 
 // createContainerPool turns the empty pool web into two droplets of app:v1, with the command line of some version.
@@ -31,38 +29,6 @@ func (c *cluster) deployAndKeep() {
 		}
 		return err
 	})
-}
-
-// TestUpgradeAndKeptDroplets: an upgrade replaces none of fb10ad2e's droplets, and keeps and restores them. As the leader again, that
-// version deletes kept droplets.
-//
-//test:tier release
-//test:part old-releases
-func TestUpgradeAndKeptDroplets(t *testing.T) {
-	t.Parallel()
-	versions := released.Versions()
-	i := slices.IndexFunc(versions, func(v released.Version) bool { return v.Name() == "fb10ad2e" })
-	older := program(t, versions[i].Program("doproxy"))
-	c := startWith(t, older, "--nodes", "1", "--desired", "0")
-	expect := func(want string) {
-		t.Helper()
-		if c.follows(2); strings.Join(c.droplets(), " ") != want {
-			t.Fatalf("DigitalOcean has %v, want %s", c.droplets(), want)
-		}
-	}
-	c.createContainerPool(older)
-	defer startLoad(t, c.Nodes, 50).end()
-	c.replaceAgent(program(t, "doproxy"), 0)
-	c.createContainerPool(program(t, "doproxy"))
-	c.deployAndKeep()
-	if out := c.okWith(older, 0, "print"); strings.Contains(out, "web-0") {
-		t.Errorf("a kept droplet is listed:\n%s", out)
-	}
-	c.ok(0, "rollout", "undo", "web")
-	expect("web-0 web-1")
-	c.deployAndKeep()
-	c.replaceAgent(older, 0)
-	expect("web-4 web-5")
 }
 
 // weighted returns the servers of pool web that get new requests, for each node.

@@ -18,22 +18,13 @@ import (
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// TestUpgrade: under load and during a rollout, a cluster of each released version is upgraded node by node, and rolled back node by node.
+// TestUpgrade: under load and during a rollout, a cluster of the latest release is upgraded node by node, and rolled back node by node.
 // The command lines of both versions scale it throughout. Tokens, backups and audit trails stay valid.
 //
 //test:part old-releases
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
-	for _, version := range released.Sample() {
-		t.Run(version.Name(), func(t *testing.T) {
-			t.Parallel()
-			upgradeAndRollBack(t, program(t, version.Program("doproxy")))
-		})
-	}
-}
-
-func upgradeAndRollBack(t *testing.T, previous string) {
-	current := program(t, "doproxy")
+	previous, current := program(t, released.Newest().Program("doproxy")), program(t, "doproxy")
 	c := startWith(t, previous, "--desired", "2")
 	c.follows(2)
 	load := startLoad(t, c.Nodes, 50)

@@ -157,21 +157,11 @@ func (u *upgrading) rotateToken(token string) (string, error) {
 	return string(out), err
 }
 
-// withoutInstaller returns the last release that has neither `doproxy upgrade` nor access rules.
-func withoutInstaller(t *testing.T) string {
-	t.Helper()
-	return program(t, released.Versions()[1].Program("doproxy"))
-}
-
-// checkRejectedDowngrades tries a version that would ignore an access rule, and that cannot parse a key of doproxy.yml.
-func (u *upgrading) checkRejectedDowngrades() {
-	pool := documented(u.t, "docs/pools.md", userDataBlock)
-	u.must("apply", "--at-once", "-f", u.write("access.yml", pool+"\n    backend: {access: [{deny: [203.0.113.0/24]}]}\n"))
+// checkRejectedDowngrade tries a version that cannot parse a key of doproxy.yml.
+func (u *upgrading) checkRejectedDowngrade(previous string) {
 	m := u.cluster.machines[0]
-	args := []string{withoutInstaller(u.t), "--node", m.Run("hostname")}
-	u.upgrade(1, "backend.access of pool web", nil, args...)
-	m.Run("sed", "-i", "$a firewalls: {managed: true}", "/etc/doproxy/doproxy.yml")
-	u.upgrade(1, "unknown key", nil, args...)
+	m.Run("sed", "-i", "$a key_of_a_later_version: true", "/etc/doproxy/doproxy.yml")
+	u.upgrade(1, "unknown key", nil, previous, "--node", m.Run("hostname"))
 	m.Run("sed", "-i", "$d", "/etc/doproxy/doproxy.yml")
 }
 
@@ -211,7 +201,7 @@ func TestUpgradeCommand(t *testing.T) {
 		t.Errorf("owners and modes of the staging directory and the binary: %s", got)
 	}
 	u.logCalls("launch and upgrade")
-	u.checkRejectedDowngrades()
+	u.checkRejectedDowngrade(previous)
 	if u.checkRunning(current) != pids {
 		t.Error("a rejected downgrade restarted an agent")
 	}
@@ -228,12 +218,9 @@ func TestUpgradeCommand(t *testing.T) {
 //test:tier release
 //test:part upgrades
 func TestUpgradeCommandFaults(t *testing.T) {
-	previous := withoutInstaller(t)
+	previous := program(t, released.Newest().Program("doproxy"))
 	u := launchForUpgrade(t, "--program", previous)
 	defer u.underLoad()()
-	if out, err := u.rotateToken(dosim.DefaultToken); err == nil || !strings.Contains(out, "doproxy upgrade") {
-		t.Error("a released version does not reject the rotation")
-	}
 	u.breakOnLeader()
 	u.upgrade(1, "the upgrade was rolled back", nil, u.variant("broken"), "--node-timeout=25s")
 	u.checkRunning(previous)
@@ -247,7 +234,6 @@ func TestUpgradeCommandFaults(t *testing.T) {
 	wg.Wait()
 	u.checkRunning(next)
 
-	u.upgrade(1, "too old", nil, program(t, released.Oldest().Program("doproxy")))
 	u.upgrade(0, "now runs", nil, previous)
 	u.upgrade(0, "already runs", nil, previous)
 	u.checkRunning(previous)

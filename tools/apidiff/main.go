@@ -1,8 +1,9 @@
-// Command apicheck prints the incompatible changes between two versions of a module:
+// Command apicheck prints the incompatible changes between two versions of some packages of a module:
 //
-//	apicheck OLD_FOLDER NEW_FOLDER
+//	apicheck OLD_FOLDER NEW_FOLDER PACKAGE...
 //
-// Unlike the apidiff command, it follows a type that moved to an internal package and left an alias.
+// A package is named by its folder in the module. Unlike the apidiff command, apicheck follows a type that moved to an internal
+// package and left an alias.
 package main
 
 import (
@@ -22,23 +23,37 @@ import (
 
 func main() {
 	log.SetFlags(0)
-	if len(os.Args) != 3 {
-		log.Fatal("usage: apicheck OLD_FOLDER NEW_FOLDER")
+	if len(os.Args) < 4 {
+		log.Fatal("usage: apicheck OLD_FOLDER NEW_FOLDER PACKAGE...")
 	}
-	for _, change := range apidiff.ModuleChanges(load(os.Args[1]), load(os.Args[2])).Changes {
+	folders := os.Args[3:]
+	before, after := load(os.Args[1], folders), load(os.Args[2], folders)
+	for _, folder := range folders {
+		if !hasPackage(before, folder) && !hasPackage(after, folder) {
+			log.Fatalf("neither version has the package %s", folder)
+		}
+	}
+
+	for _, change := range apidiff.ModuleChanges(before, after).Changes {
 		if !change.Compatible {
-			fmt.Println("-", change.Message)
+			fmt.Println(change.Message)
 		}
 	}
 }
 
-// load returns the packages of a module that are neither internal nor only tests.
-func load(dir string) *apidiff.Module {
+func hasPackage(module *apidiff.Module, folder string) bool {
+	return slices.ContainsFunc(module.Packages, func(p *types.Package) bool { return p.Path() == module.Path+"/"+folder })
+}
+
+// load returns the packages in some folders of a module.
+func load(dir string, folders []string) *apidiff.Module {
 	all := readDeclarations(dir)
 	module := &apidiff.Module{Path: all[0].Module.Path}
 	for _, p := range all {
 		if !isInternal(p.Types) && len(p.GoFiles) > 0 {
 			adoptAliasedTypes(p.Types)
+		}
+		if slices.Contains(folders, strings.TrimPrefix(p.PkgPath, module.Path+"/")) {
 			module.Packages = append(module.Packages, p.Types)
 		}
 	}

@@ -35,20 +35,20 @@ func TestReleasedLiterals(t *testing.T) {
 		folders []string // each is searched with the folders below it
 	}{
 		// The routes beside the API's. Those of a session of the web UI may change.
-		"routes.txt": {`^((?:GET|POST|PUT|PATCH|DELETE) /(?:[a-z]{2}[a-z.]*|_sim/\S+))$`, []string{"cloud/dosim", "cmd/doproxy", "server"}},
+		"routes.txt": {`^((?:GET|POST|PUT|PATCH|DELETE) /(?:[a-z]{2}[a-z.]*|_sim/\S+))$`, []string{"cloud/dosim", "internal", "server"}},
 		// Environment variables.
 		"variables.txt": {`^((?:DOPROXY|DIGITALOCEAN|DOSIM)_[A-Z_]+)$`, []string{"."}},
 		// The members of JSON and YAML that is not a record or a message of the API: webhook payloads, the audit trail, a node's state
 		// files, contexts, launch's folder, dev.json and the simulator's own calls.
 		"members.txt": {`(?:json|yaml):"([a-zA-Z][^",]*)`, []string{
-			"client", "cloud/dosim", "cmd/doproxy/internal/agent", "cmd/doproxy/internal/cli", "cmd/doproxy/internal/dev",
-			"cmd/doproxy/internal/launch", "haproxy", "inventory/mirror", "inventory/raft", "node", "server", "webhook",
+			"client", "cloud/dosim", "haproxy", "internal/agent", "internal/cli", "internal/dev", "internal/install/launch",
+			"internal/install/upgrade/upgradecmd", "inventory/mirror", "inventory/raft", "node", "server", "webhook",
 		}},
 	} {
 		pattern := regexp.MustCompile(c.pattern)
 		var lines []string
 		for path, texts := range literals {
-			i := slices.IndexFunc(c.folders, func(folder string) bool { return folder == "." || within(releasedPath(path), folder) })
+			i := slices.IndexFunc(c.folders, func(folder string) bool { return folder == "." || within(path, folder) })
 			if i < 0 {
 				continue
 			}
@@ -58,34 +58,8 @@ func TestReleasedLiterals(t *testing.T) {
 				}
 			}
 		}
-		if file == "members.txt" {
-			lines = append(lines, membersThatLaunchReads(literals)...)
-		}
 		released.Check(t, filepath.Join(testdata, file), lines)
 	}
-}
-
-// membersThatLaunchReads returns the members of API responses for which released versions of launch had their own structs. They are now
-// looked up in the generated messages, which launch uses instead.
-func membersThatLaunchReads(literals map[string][]string) (lines []string) {
-	pattern := regexp.MustCompile(`json:"(desired|dns_records|droplets|failure_tolerance|fqdn|pools|protected|serving|store_error|token),`)
-	for path, texts := range literals {
-		for _, text := range texts {
-			if m := pattern.FindStringSubmatch(text); m != nil && within(path, "proto") {
-				lines = append(lines, "cmd/doproxy/internal/launch: "+m[1])
-			}
-		}
-	}
-	return lines
-}
-
-// releasedPath returns where a file was in the released versions, whose folders the golden files name.
-func releasedPath(path string) string {
-	path = strings.NewReplacer("internal/install/upgrade/upgradecmd", "internal/cli", "internal/install/", "internal/").Replace(path)
-	if within(path, "internal") {
-		return "cmd/doproxy/" + path
-	}
-	return path
 }
 
 // stringLiterals returns the values of the string literals in each Go file that is not a test.

@@ -32,6 +32,10 @@ var module = map[string]string{
 	"field/field.go":            "package field\nimport \"example.com/m/internal/impl\"\ntype T struct{ F *impl.Kept }\n",
 	"fleet/fleet.go":            "package fleet\nfunc Plan() {}\n",
 	"fleet/internal/x.go":       "package internal\nfunc Hidden() {}\n",
+	"unlisted/unlisted.go":      "package unlisted\nfunc Free() {}\n",
+	"intended/intended.go":      "package intended\nfunc Old() {}\nfunc Other() {}\n",
+
+	"internal/testutil/released/breaks.txt": "go: ./intended.Old: removed\n",
 }
 
 // TestGoAPICheck runs the check of `make breaking` on changes of each kind.
@@ -51,6 +55,9 @@ func TestGoAPICheck(t *testing.T) {
 		"new name":                {clientFile, "func Dial", "func Close() {}\nfunc Dial", ""},
 		"new RPC":                 {serviceFile, "GetPool(int)", "GetPool(int); DrainPool()", ""},
 		"internal package":        {"fleet/internal/x.go", "", "", ""},
+		"unlisted package":        {"unlisted/unlisted.go", "", "", ""},
+		"intended break":          {"intended/intended.go", "Old", "New", ""},
+		"beside an intended one":  {"intended/intended.go", "func O", "func N", "go: ./intended.Other: removed"},
 		"moved type":              {movedFile, module[movedFile], aliasOf + "Same", ""},
 		"moved without a field":   {movedFile, module[movedFile], aliasOf + "NoField", "T.A: removed"},
 		"moved without a method":  {movedFile, module[movedFile], aliasOf + "NoMethod", "T.Do: removed"},
@@ -78,7 +85,7 @@ func TestGoAPICheck(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			check := exec.Command(script, apidiff, "HEAD")
+			check := exec.Command(script, apidiff, "HEAD", "client", "proto/doproxy/v1", "moved", "user", "field", "fleet", "intended")
 			check.Dir = dir
 			out, err := check.CombinedOutput()
 			if (err != nil) != (c.finding != "") || !strings.Contains(string(out), c.finding) {

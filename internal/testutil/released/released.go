@@ -4,7 +4,6 @@ package released
 import (
 	"flag"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 
@@ -18,8 +17,8 @@ var recording = flag.Bool("release", false, "add what this version has to the go
 func IsRecording() bool { return *recording }
 
 // Check fails the test if this version lacks one of the lines of a golden file, each of which names or describes something that people
-// and programs rely on. Further lines are allowed: what no released version has may still change. They are added to the file when a
-// release is recorded.
+// and programs rely on, unless breaks.txt records that as intended. Further lines are allowed: what no released version has may still
+// change. Recording a release replaces the file's lines with this version's.
 func Check(t *testing.T, file string, lines []string) {
 	t.Helper()
 	text, err := os.ReadFile(file)
@@ -29,10 +28,9 @@ func Check(t *testing.T, file string, lines []string) {
 	if len(text) == 0 && !IsRecording() {
 		t.Fatalf("%s is empty, and so guards nothing: run `make record-release` on the released commit", file)
 	}
-	for line := range strings.Lines(string(text)) {
-		if line = strings.TrimSuffix(line, "\n"); !slices.Contains(lines, line) {
-			t.Errorf("%s: released versions have %q, and this version does not: restore it, and add its replacement beside it", file, line)
-		}
+	if findings := unintendedBreaks(breaks, file, string(text), lines); len(findings) > 0 {
+		t.Errorf("this version lacks what the release has in %s. Restore it and add its replacement beside it, or record the break in %s:\n%s",
+			file, breaksFile, strings.Join(findings, "\n"))
 	}
 	if IsRecording() && !t.Failed() {
 		all := lists.Set(lines)
