@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -31,7 +32,7 @@ func (p *planner) planAccount() (isReady bool) {
 		next := *p.f.made
 		if account != nil {
 			next.Mod, next.Number = account.Mod, account.Number
-			p.out.accountEvents = append(p.out.accountEvents, inventory.Event{Type: EventAccountReplaced,
+			p.out.accountEvents = append(p.out.accountEvents, inventory.Event{Type: condition.HTTPSAccountReplaced,
 				Message: "the cluster has a new ACME account, because the previous one cannot be used any more; nodes keep their valid certificates",
 				Fix:     "if a CAA record names the previous account, recover it with `doproxy restore` from a backup made with --secrets"})
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/doproxy/doproxy/certificates"
 	"github.com/doproxy/doproxy/certificates/certificatestest"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/testutil/need"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -27,7 +28,7 @@ func TestAccountLifecycle(t *testing.T) {
 	key := bytes.Repeat([]byte{0xfb}, 32)
 	c := newCluster(t, certificatestest.Options{EABKeys: map[string]string{"kid": base64.RawURLEncoding.EncodeToString(key)}}, www)
 	c.lead(&certificates.ACME{})
-	c.await(time.Minute, "the setting is named", hasCondition(certificates.EventAuthorityUnavailable, "eab_key_id"))
+	c.await(time.Minute, "the setting is named", hasCondition(condition.HTTPSAuthorityUnavailable, "eab_key_id"))
 	c.changeHTTPS(func(h *inventory.HTTPS) { h.EABKeyID, h.EABSecret = "kid", base64.StdEncoding.EncodeToString(key)+"\n" })
 	c.await(time.Minute, "it is served", allServed(www))
 

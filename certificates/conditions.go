@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -25,7 +26,7 @@ const fixUnreachable = "check the CA's status page, ingress.https.directory, and
 func (p *planner) condition(kind inventory.EventType, host, message string) *inventory.Condition {
 	c := inventory.Condition{Key: strings.TrimSpace(string(kind) + " " + host), Type: kind, Message: message}
 	if host != "" {
-		c.Parameters = map[string]string{ParameterHost: host}
+		c.Parameters = map[string]string{condition.ParameterHost: host}
 	}
 	p.out.Conditions = append(p.out.Conditions, c)
 	return &p.out.Conditions[len(p.out.Conditions)-1]
@@ -47,7 +48,7 @@ func (p *planner) report(d *draft, isWanted bool) {
 			message = fmt.Sprintf("the certificate of %s expires on %s and cannot be renewed: %s", c.Name, c.Ends.Format(time.DateTime+" MST"),
 				d.f.elsewhere)
 		}
-		found := p.condition(EventElsewhere, c.Name, message)
+		found := p.condition(condition.HTTPSElsewhere, c.Name, message)
 		found.Fix = "point its DNS records to the load balancers, or remove it from ingress.https.names or backend.hosts"
 		switch {
 		case d.f.dns == dnsBlocked:
@@ -61,7 +62,7 @@ func (p *planner) report(d *draft, isWanted bool) {
 		}
 	}
 	if c.Reason != "" {
-		found := p.condition(EventRefused, c.Name, refusal(c.Name, p.directory, c.Reason))
+		found := p.condition(condition.HTTPSRefused, c.Name, refusal(c.Name, p.directory, c.Reason))
 		found.Recorded = true
 		found.Fix = "after fixing the cause, retry immediately with `doproxy verify --repair`"
 		if p.now.Before(c.RetryAt) {
@@ -74,7 +75,7 @@ func (p *planner) report(d *draft, isWanted bool) {
 			if !p.now.Before(c.Ends) {
 				verb = "expired"
 			}
-			p.condition(EventEnding, c.Name, fmt.Sprintf("the certificate of %s %s on %s and is not renewed yet", c.Name, verb,
+			p.condition(condition.HTTPSEnding, c.Name, fmt.Sprintf("the certificate of %s %s on %s and is not renewed yet", c.Name, verb,
 				c.Ends.Format(time.DateTime+" MST"))).Fix = "see the other conditions of this name in `doproxy https`"
 		}
 	}
@@ -90,7 +91,7 @@ func (p *planner) reportNodes(d *draft) {
 	c := &d.next
 	for _, node := range slices.Sorted(p.State.Nodes.Keys()) {
 		if why := p.State.Nodes.Get(node).CertificateErrors[c.Name]; why != "" && c.IsValid(p.now) && !d.f.keys.isUnreadable {
-			found := p.condition(EventNotServed, c.Name, fmt.Sprintf("%s cannot serve the certificate of %s: %s", node, c.Name, why))
+			found := p.condition(condition.HTTPSNotServed, c.Name, fmt.Sprintf("%s cannot serve the certificate of %s: %s", node, c.Name, why))
 			found.Node, found.Fix = node, "see the agent's log on "+node+": `journalctl -u doproxy`"
 			break // one is enough to look into
 		}
@@ -102,7 +103,7 @@ func (p *planner) reportNodes(d *draft) {
 		return
 	}
 	nodes := fallbackNodes(p.State, c.Name, p.now)
-	found := p.condition(EventSelfSigned, c.Name,
+	found := p.condition(condition.HTTPSSelfSigned, c.Name,
 		fmt.Sprintf("%s is served with a fallback certificate (self-signed, or for another name) by %s", c.Name,
 			strings.Join(nodes, ", ")))
 	found.Fix = "`doproxy https` shows why the name has no certificate; fix that, or remove the name from ingress.https.names or backend.hosts"
@@ -114,7 +115,7 @@ func (p *planner) reportNodes(d *draft) {
 // reportHolds reports what holds orders up.
 func (p *planner) reportHolds() {
 	if a := p.f.account; a.n > 2 {
-		p.condition(EventAccountLocked, "", "no certificate can be ordered or renewed: "+a.err).Fix =
+		p.condition(condition.HTTPSAccountLocked, "", "no certificate can be ordered or renewed: "+a.err).Fix =
 			"start the members of the store that are down, or remove those that are gone with `doproxy cluster member delete`"
 	}
 	https := p.State.Settings.Ingress.HTTPS
@@ -122,19 +123,19 @@ func (p *planner) reportHolds() {
 		switch {
 		case !p.usesCA() || directory != p.directory: // orders do not depend on a staging environment
 		case r.refused != "":
-			p.condition(EventAuthorityUnavailable, "", AuthorityName(directory)+" rejected the cluster's ACME account: "+r.refused).Fix =
+			p.condition(condition.HTTPSAuthorityUnavailable, "", AuthorityName(directory)+" rejected the cluster's ACME account: "+r.refused).Fix =
 				"correct ingress.https.email or ingress.https.directory with `doproxy apply`; if the CA has deactivated the account, " +
 					"`doproxy verify --repair` creates a new one and keeps the certificates"
 		case r.n > 1:
-			p.condition(EventAuthorityUnavailable, "", AuthorityName(directory)+" is not responding: "+r.err).Fix = fixUnreachable
+			p.condition(condition.HTTPSAuthorityUnavailable, "", AuthorityName(directory)+" is not responding: "+r.err).Fix = fixUnreachable
 		}
 	}
 	if h := p.f.held[p.directory]; https != nil && h != nil && p.now.Before(h.until) {
 		if h.limited {
-			p.condition(EventWaiting, "", fmt.Sprintf("%s accepts no orders until %s: %s", AuthorityName(p.directory),
+			p.condition(condition.HTTPSWaiting, "", fmt.Sprintf("%s accepts no orders until %s: %s", AuthorityName(p.directory),
 				h.until.Format(time.DateTime+" MST"), h.err))
 		} else if h.n > 1 {
-			p.condition(EventAuthorityUnavailable, "", AuthorityName(p.directory)+" is not responding: "+h.err).Fix = fixUnreachable
+			p.condition(condition.HTTPSAuthorityUnavailable, "", AuthorityName(p.directory)+" is not responding: "+h.err).Fix = fixUnreachable
 		}
 	}
 	inOrder := func(a, b wait) int { return cmp.Or(cmp.Compare(a.limit, b.limit), a.until.Compare(b.until)) }
@@ -143,7 +144,7 @@ func (p *planner) reportHolds() {
 		if n := p.pace.waiting[why]; n > 1 {
 			who = fmt.Sprintf("%d names are waiting for their certificates", n)
 		}
-		p.condition(EventWaiting, "", who+". "+why.String()).Key += " " + why.limit
+		p.condition(condition.HTTPSWaiting, "", who+". "+why.String()).Key += " " + why.limit
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/keyring/certchain"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/hostcert"
 )
 
@@ -22,13 +23,13 @@ func (p *planner) reportCustom(d *draft) {
 
 	switch {
 	case c.Chain == "":
-		p.condition(EventNotServed, c.Name, "the key of the custom certificate of "+c.Name+" is lost").Fix = fix
+		p.condition(condition.HTTPSNotServed, c.Name, "the key of the custom certificate of "+c.Name+" is lost").Fix = fix
 	case p.waitUntil(ends.Add(-min(customNotice, c.Ends.Sub(c.Starts)/4))):
 		verb := "expires"
 		if p.waitUntil(ends) {
 			verb = "expired"
 		}
-		p.condition(EventEnding, c.Name, fmt.Sprintf("the %s of %s %s on %s and is not renewed automatically",
+		p.condition(condition.HTTPSEnding, c.Name, fmt.Sprintf("the %s of %s %s on %s and is not renewed automatically",
 			what, c.Name, verb, ends.Format(time.DateTime+" MST"))).Fix = fix
 	}
 	p.reportNodes(d)

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/hostcert"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/inventory"
@@ -53,11 +54,13 @@ func (p *planner) reportHosts() {
 		return // their certificate files are unknown
 	}
 	for host, problem := range lists.ByKey(p.hosts.Problems()) {
-		kind := EventUncovered
+		kind := condition.HTTPSUncovered
 		if problem.Reason == hostcert.Lost || problem.Reason == hostcert.RedirectedEarly {
-			kind = EventSelfSigned
+			kind = condition.HTTPSSelfSigned
 		}
-		isSame := func(c inventory.Condition) bool { return c.Type == kind && c.Parameters[ParameterHost] == host }
+		isSame := func(c inventory.Condition) bool {
+			return c.Type == kind && c.Parameters[condition.ParameterHost] == host
+		}
 		if slices.ContainsFunc(p.out.Conditions, isSame) {
 			continue
 		}

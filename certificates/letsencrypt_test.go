@@ -15,6 +15,7 @@ import (
 
 	"github.com/doproxy/doproxy/certificates"
 	"github.com/doproxy/doproxy/certificates/certificatestest"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/testutil/need"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -71,7 +72,7 @@ func TestStagingFails(t *testing.T) {
 func hasCondition(kind inventory.EventType, text string) func(*inventory.State) bool {
 	return func(s *inventory.State) bool {
 		return s.Report != nil && slices.ContainsFunc(s.Report.Conditions, func(c inventory.Condition) bool {
-			return c.Type == kind && strings.Contains(c.Message, text) && c.Fix != "" && slices.Contains(certificates.VerifyConditions, kind)
+			return c.Type == kind && strings.Contains(c.Message, text) && c.Fix != "" && condition.Of(kind).Has(condition.FailsVerify)
 		})
 	}
 }
@@ -94,8 +95,8 @@ func TestRenewalCannotHappen(t *testing.T) {
 	c.SetAddresses(www, "127.0.0.9")
 	c.put(&inventory.Verify{ID: "1", Time: time.Now()})
 	c.await(30*time.Second, "the verify is answered", func(s *inventory.State) bool { return s.Report != nil && s.Report.Verified == "1" })
-	if s := c.mirror.State(); !hasCondition(certificates.EventAuthorityUnavailable, "deactivated")(s) ||
-		!hasCondition(certificates.EventElsewhere, "cannot be renewed")(s) {
+	if s := c.mirror.State(); !hasCondition(condition.HTTPSAuthorityUnavailable, "deactivated")(s) ||
+		!hasCondition(condition.HTTPSElsewhere, "cannot be renewed")(s) {
 		t.Errorf("the answer lacks the account or the name: %+v", s.Report.Conditions)
 	}
 

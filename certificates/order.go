@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/control"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -74,9 +75,9 @@ func (p *planner) finishOrder(d *draft, a *answer) {
 		p.fail(d, &RefusedError{Message: wrong})
 		return
 	}
-	kind, verb := EventRenewed, "has a renewed certificate from "
+	kind, verb := condition.HTTPSRenewed, "has a renewed certificate from "
 	if d.next.Chain == "" {
-		kind, verb = EventIssued, "has a certificate from "
+		kind, verb = condition.HTTPSIssued, "has a certificate from "
 		d.next.Since = p.now
 	}
 	p.last++
@@ -132,7 +133,7 @@ func (p *planner) fail(d *draft, why *RefusedError) {
 		wait = time.Hour
 	}
 	next.FailedAt, next.RetryAt = p.now, p.now.Add(wait)
-	d.Events = append(d.Events, event(EventRefused, next.Name, refusal(next.Name, directory, why.Message)))
+	d.Events = append(d.Events, event(condition.HTTPSRefused, next.Name, refusal(next.Name, directory, why.Message)))
 }
 
 // failureWait returns the time from a failed order to the next. It is shorter for a certificate that expires soon.
@@ -164,5 +165,5 @@ func (p *planner) cleanRecord(d *draft) {
 
 // event returns one about a name.
 func event(kind inventory.EventType, host, message string) inventory.Event {
-	return inventory.Event{Type: kind, Message: message, Parameters: map[string]string{ParameterHost: host}}
+	return inventory.Event{Type: kind, Message: message, Parameters: map[string]string{condition.ParameterHost: host}}
 }

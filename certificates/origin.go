@@ -13,6 +13,7 @@ import (
 
 	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/internal/keyring/certchain"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/lists"
 )
 
@@ -75,7 +76,7 @@ func (p *planner) checkOrigins() {
 func (p *planner) reportOrigin(host, certified string, address netip.Addr) {
 	message := fmt.Sprintf("%s resolves directly to %s, but only Cloudflare trusts its origin certificate, so clients get certificate errors",
 		host, address)
-	p.condition(EventOriginExposed, host, message).Fix = "proxy its DNS records through Cloudflare, or add a publicly trusted " +
+	p.condition(condition.HTTPSOriginExposed, host, message).Fix = "proxy its DNS records through Cloudflare, or add a publicly trusted " +
 		"certificate with `doproxy https add`; to switch to automatic certificates, allow them in ingress.https and run " +
 		"`doproxy https delete '" + certified + "'`"
 }

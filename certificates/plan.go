@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/hostcert"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
@@ -101,7 +102,7 @@ func Plan(in Input) Decision {
 		return Decision{Held: true}
 	}
 	if s.Settings.Mod == 0 && s.Settings.Ingress.HTTPS == nil && s.SiteCertificates.Len() > 0 { // this node does not remember them either
-		p.condition(EventNoSettings, "", "no certificate is renewed: the store has certificates, but no settings").Fix =
+		p.condition(condition.HTTPSNoSettings, "", "no certificate is renewed: the store has certificates, but no settings").Fix =
 			"restore the settings with `doproxy restore` or `doproxy apply`"
 		return p.out
 	}
@@ -109,7 +110,7 @@ func Plan(in Input) Decision {
 		p.https = *https
 	}
 	if p.directory = cmp.Or(p.https.Directory, in.Directory); p.directory == "" && s.Settings.Ingress.HTTPS != nil && !p.https.CustomOnly {
-		p.condition(EventAuthorityUnavailable, "", "no certificate is ordered because this cluster uses a simulated DigitalOcean without "+
+		p.condition(condition.HTTPSAuthorityUnavailable, "", "no certificate is ordered because this cluster uses a simulated DigitalOcean without "+
 			"real DNS names").Fix = "set ingress.https.directory to a test ACME server"
 		if len(s.CustomNames()) == 0 {
 			return p.out

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -224,7 +225,7 @@ func TestPace(t *testing.T) {
 				}
 			}
 			for _, c := range d.Conditions {
-				waiting = waiting || c.Type == EventWaiting
+				waiting = waiting || c.Type == condition.HTTPSWaiting
 			}
 			if orders != test.orders || waiting != test.isWaiting {
 				t.Errorf("%d orders, waiting: %t; %v", orders, waiting, d.Conditions)

@@ -3,6 +3,7 @@ package certificates
 import (
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -39,7 +40,7 @@ func (p *planner) isRehearsalOver(d *draft) bool {
 func (p *planner) abandonRehearsal(d *draft, a *answer) {
 	c := &d.next
 	if a != nil && !a.refused.Limited {
-		d.Events = append(d.Events, event(EventRefused, c.Name, refusal(c.Name, c.Order.Directory, a.refused.Message)))
+		d.Events = append(d.Events, event(condition.HTTPSRefused, c.Name, refusal(c.Name, c.Order.Directory, a.refused.Message)))
 		c.FailedAt, c.RetryAt = p.now, p.now.Add(p.failureWait(c))
 	}
 	c.Order, c.Rehearsed, d.changed = nil, true, true

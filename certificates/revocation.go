@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/control"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -32,14 +33,14 @@ func (p *planner) planRevocation(d *draft, isWanted bool) {
 	}
 	r := c.Revocations[0]
 	if d.f.revoked == r.Chain {
-		d.Events = append(d.Events, event(EventRevoked, c.Name, AuthorityName(r.Directory)+" has revoked a certificate of "+c.Name))
+		d.Events = append(d.Events, event(condition.HTTPSRevoked, c.Name, AuthorityName(r.Directory)+" has revoked a certificate of "+c.Name))
 	}
 	if d.f.revoked == r.Chain || p.waitUntil(r.Ends) {
 		c.Revocations, d.changed = c.Revocations[1:], true
 		return
 	}
 	if tries.n > 2 {
-		p.condition(EventRevocationFailed, c.Name,
+		p.condition(condition.HTTPSRevocationFailed, c.Name,
 			fmt.Sprintf("%s has not revoked the certificate of %s: %s", AuthorityName(r.Directory), c.Name, tries.err)).Fix =
 			"the request is retried; if the error persists, ask the CA to revoke the certificate"
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -16,8 +17,8 @@ func TestEventsHaveTheirCause(t *testing.T) {
 		set  func(s *scene)
 		want inventory.EventType
 	}{
-		{"create", func(s *scene) { s.pool.Desired = 4 }, EventDropletRequested},
-		{"delete", func(s *scene) { s.pool.Remove = []string{"web-1"} }, EventDropletDraining},
+		{"create", func(s *scene) { s.pool.Desired = 4 }, condition.DropletRequested},
+		{"delete", func(s *scene) { s.pool.Remove = []string{"web-1"} }, condition.DropletDraining},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			s := newScene(inventory.Serving)
@@ -57,7 +58,7 @@ func TestRolloutIsTheCauseOfItsDroplets(t *testing.T) {
 	want := "for the rollout of generation 2 by token:ci"
 	for _, g := range Plan(in).Groups {
 		for _, e := range g.Events {
-			if e.Type == EventDropletRequested && e.Message == want && e.Parameters["identity"] == "token:ci" {
+			if e.Type == condition.DropletRequested && e.Message == want && e.Parameters["identity"] == "token:ci" {
 				want = ""
 			}
 		}

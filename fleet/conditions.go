@@ -6,6 +6,7 @@ import (
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -15,7 +16,7 @@ const maxClockSkew = 5 * time.Second
 // reportPauses reports the cluster's pause and those of single pools.
 func reportPauses(view *observe.View, notes *draft.Notes) {
 	if pause := view.State.Pause; pause != nil {
-		notes.AddCondition("paused", EventPaused, "", "", pauseText(pause, "")).Fix = inventory.ResumeFix("")
+		notes.AddCondition("paused", condition.FleetPaused, "", "", pauseText(pause, "")).Fix = inventory.ResumeFix("")
 	}
 	for name, pool := range view.State.Pools.All() {
 		if pool.Paused != nil {
@@ -43,7 +44,7 @@ func reportClock(view *observe.View, notes *draft.Notes) {
 	if view.Ahead < 0 {
 		where = "behind"
 	}
-	notes.AddCondition("clock", EventClockSet, "", "", fmt.Sprintf(
+	notes.AddCondition("clock", condition.ClockSet, "", "", fmt.Sprintf(
 		"the leader's clock jumped: it is %s %s the time used for records, which adjusts gradually",
 		view.Ahead.Abs().Round(time.Second), where)).Fix = "restart the leader's agent to use the new time immediately"
 }
@@ -56,16 +57,16 @@ func isTrusted(s *inventory.State, uid string) bool {
 func reportUntrusted(s *inventory.State, uid string, notes *draft.Notes) {
 	switch meta := s.Meta; {
 	case !s.Listed:
-		notes.AddCondition("mirror", EventHeld, "", "", "the inventory is not loaded yet: reconciliation is suspended")
+		notes.AddCondition("mirror", condition.FleetHeld, "", "", "the inventory is not loaded yet: reconciliation is suspended")
 	case s.Err != nil:
 		// The store is unreachable: either the lease expires or the mirror catches up.
 	case meta == nil:
-		notes.AddCondition("meta", EventHeld, "", "", "the inventory's meta record is missing: reconciliation is suspended until it is restored")
+		notes.AddCondition("meta", condition.FleetHeld, "", "", "the inventory's meta record is missing: reconciliation is suspended until it is restored")
 	case meta.UID != uid:
-		notes.AddCondition("meta", EventHeld, "", "", fmt.Sprintf("the inventory now belongs to cluster %s instead of %s: reconciliation "+
+		notes.AddCondition("meta", condition.FleetHeld, "", "", fmt.Sprintf("the inventory now belongs to cluster %s instead of %s: reconciliation "+
 			"is suspended", meta.UID, uid))
 	default:
-		notes.AddCondition("meta", EventHeld, "", "", fmt.Sprintf(
+		notes.AddCondition("meta", condition.FleetHeld, "", "", fmt.Sprintf(
 			"the inventory has schema %d, but this version supports up to %d: reconciliation is suspended", meta.Schema, inventory.Schema))
 	}
 }
@@ -74,7 +75,7 @@ func reportUntrusted(s *inventory.State, uid string, notes *draft.Notes) {
 func reportQuarantine(view *observe.View, notes *draft.Notes) {
 	for key, why := range view.State.Unreadable {
 		if kind, names := inventory.ParseKey(key); kind == inventory.PoolKind || kind == inventory.DropletKind {
-			notes.AddCondition("unreadable "+key, EventHeld, names[0], "",
+			notes.AddCondition("unreadable "+key, condition.FleetHeld, names[0], "",
 				"a record cannot be read, so nothing is created or adopted in its pool: "+why)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/fleet/internal/rollout"
 	"github.com/doproxy/doproxy/internal/controller/probes"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -146,7 +147,7 @@ func (c *controller) report(d Decision) *control.Report {
 	}
 	if why := c.facts.TokenError(); why != "" {
 		r.Conditions = append(r.Conditions, inventory.Condition{
-			Key: string(EventTokenRejected), Type: EventTokenRejected,
+			Key: string(condition.TokenRejected), Type: condition.TokenRejected,
 			Message: "DigitalOcean rejects the API token, so failover, healing and scaling cannot work: " + why,
 			Fix:     "create a new token at DigitalOcean, and run `doproxy cluster rotate-token`",
 		})

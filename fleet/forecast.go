@@ -271,10 +271,10 @@ func (f *forecast) clearDelays() bool {
 	changed := f.state.Pause != nil
 	f.state.Pause = nil
 	l := f.state.Settings.Limits
-	if l.CreatesHourly != nil && f.isReported(EventLimitCreatesHourly) {
+	if l.CreatesHourly != nil && f.isReported(condition.LimitCreatesHourly) {
 		l.CreatesHourly, changed = nil, true
 	}
-	if l.LeavePercent > 0 && f.isReported(EventLimitLeavePercent) {
+	if l.LeavePercent > 0 && f.isReported(condition.LimitLeavePercent) {
 		l.LeavePercent, changed = 0, true
 	}
 	settings := *f.state.Settings

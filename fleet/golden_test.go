@@ -79,12 +79,12 @@ func checkMessages(t testing.TB, s *inventory.State, d Decision) {
 			message = strings.TrimSuffix(message, pool.Reason)
 		}
 		inventorytest.CheckMessage(t, n.Type, message)
-		inventorytest.CheckParameters(t, n.Type, n.Parameters, EventParameters)
+		inventorytest.CheckParameters(t, n.Type, n.Parameters)
 	}
 	for _, g := range d.Groups {
 		for _, e := range g.Events {
 			inventorytest.CheckMessage(t, e.Type, e.Message)
-			inventorytest.CheckParameters(t, e.Type, e.Parameters, EventParameters)
+			inventorytest.CheckParameters(t, e.Type, e.Parameters)
 		}
 	}
 }

@@ -6,12 +6,8 @@ import (
 	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/fleet/internal/members"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
-	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
-
-// EventMemberUnhealthy is the condition of a new or undrained member that fails its health check.
-const EventMemberUnhealthy = condition.MemberUnhealthy
 
 // MemberCloud is the read-only part of the cloud that pools with members need.
 type MemberCloud = members.Cloud

@@ -12,6 +12,7 @@ import (
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/control/controltest"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/testutil/need"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/inventorytest"
@@ -358,7 +359,7 @@ func TestReturnIsOneEvent(t *testing.T) {
 		}, ""},
 		{"all are down", nil, ""},
 		{"they are up again", func(in Input) { interrupted(time.Minute)(in); findDroplets(in) }, ""},
-		{"they are down for a minute", interrupted(time.Minute), EventRegionOutage},
+		{"they are down for a minute", interrupted(time.Minute), condition.RegionOutage},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			in := outageOfRegion()

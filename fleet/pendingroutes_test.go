@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -55,7 +56,7 @@ func TestPendingRoutesMoveWhenThePoolServes(t *testing.T) {
 		})
 		waits := ""
 		for _, c := range d.Conditions {
-			if c.Type == EventRoutesPending {
+			if c.Type == condition.RoutePending {
 				waits = c.Message
 			}
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/doproxy/doproxy/control/controltest"
 	"github.com/doproxy/doproxy/fleet/internal/draft"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/testutil/need"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -501,7 +502,7 @@ func TestStalledRolloutSaysWhy(t *testing.T) {
 			s.d.Served = noon.Add(-2 * time.Hour)
 			test.set(s)
 			for _, n := range Plan(s.Input).Conditions {
-				if n.Type == EventRolloutStalled {
+				if n.Type == condition.RolloutStalled {
 					if !strings.Contains(n.Message, test.want) || strings.Contains(n.Fix, "rollout status") {
 						t.Errorf("got %q, fix %q", n.Message, n.Fix)
 					}

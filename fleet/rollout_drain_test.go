@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -24,7 +25,7 @@ func stickyRollout(reason inventory.DropletReason, drain time.Duration) *scene {
 
 func stallFix(s *scene) string {
 	for _, c := range Plan(s.Input).Conditions {
-		if c.Type == EventRolloutStalled {
+		if c.Type == condition.RolloutStalled {
 			return c.Fix
 		}
 	}

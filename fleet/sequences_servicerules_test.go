@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -168,7 +169,7 @@ func (s *site) runUntilRest() bool {
 // checkGuard checks rule 12 for a site at rest. No record is lost here, so a request or a rollout accounts for all surplus.
 func (s *site) checkGuard() {
 	for _, c := range s.decision.Conditions {
-		if c.Type == EventHeld && len(c.Names) > 0 { // the names are for `doproxy confirm`
+		if c.Type == condition.FleetHeld && len(c.Names) > 0 { // the names are for `doproxy confirm`
 			s.violatef(12, "the scale-in guard holds %v", c.Names)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/conflict"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
@@ -202,7 +203,7 @@ func TestOnlyDropletWithoutSurgeSaysWhyItStalls(t *testing.T) {
 	for _, c := range s.decision.Conditions {
 		fixes[c.Type] = c.Fix
 	}
-	for _, kind := range []inventory.EventType{EventRolloutStalled, EventHeld} {
+	for _, kind := range []inventory.EventType{condition.RolloutStalled, condition.FleetHeld} {
 		if got, want := fixes[kind], "set rollout.max_surge to 1"; !strings.Contains(got, want) {
 			t.Errorf("%s: got the fix %q, want %q", kind, got, want)
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/fleet/internal/draft"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -20,7 +21,7 @@ func TestProposalIsPrivate(t *testing.T) {
 		p.SetRollout(&inventory.Rollout{Pool: "web", Stable: int64(n)})
 		p.Drop(pool.Droplets()[n], "gone")
 		p.AddQueued(&inventory.Droplet{Name: fmt.Sprint("new-", n)})
-		p.AddEvent(EventPoolRecovered, fmt.Sprint(n))
+		p.AddEvent(condition.PoolRecovered, fmt.Sprint(n))
 		return pool.With(p)
 	}
 	writes := func(pool *draft.Pool) string { return dump(draft.Transactions([]*draft.Pool{pool})) }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -78,7 +79,7 @@ func TestEmptyListLacksUnrecorded(t *testing.T) {
 		s.State.Droplets = inventory.Droplets{}
 		s.Facts.Observe(s.State, noon)
 		s.list(noon)
-		if d := Plan(s.Input); strings.Contains(story(d), "requested") || len(d.Conditions) != 1 || d.Conditions[0].Type != EventHeld {
+		if d := Plan(s.Input); strings.Contains(story(d), "requested") || len(d.Conditions) != 1 || d.Conditions[0].Type != condition.FleetHeld {
 			t.Errorf("%s: %s, with the conditions %v", name, story(d), d.Conditions)
 		}
 	}

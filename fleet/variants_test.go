@@ -13,6 +13,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/control/controltest"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -273,7 +274,7 @@ func TestRebalance(t *testing.T) {
 				test.set(s)
 			}
 			d := Plan(s.Input)
-			isOver := strings.Contains(dump(d.Groups), string(EventRebalanced))
+			isOver := strings.Contains(dump(d.Groups), string(condition.PoolRebalanced))
 			if got := placed(d); got != test.want || isOver != (test.want == "") {
 				t.Errorf("new droplets are %q, want %q; over: %v", got, test.want, isOver)
 			}
@@ -420,7 +421,7 @@ func TestPredictRebalance(t *testing.T) {
 	waiting.Outages = []inventory.RegionOutage{{Region: "ams3", Since: noon.Add(-time.Hour)}}
 	after.Pools.Set("web", &waiting)
 	p = Predict(noon, s.State, &after)
-	if len(p.Creates) != 0 || !slices.ContainsFunc(p.Conditions, func(c inventory.Condition) bool { return c.Type == EventRebalanceWaiting }) {
+	if len(p.Creates) != 0 || !slices.ContainsFunc(p.Conditions, func(c inventory.Condition) bool { return c.Type == condition.RebalanceWaiting }) {
 		t.Errorf("during an outage: %d creates: %+v", len(p.Creates), p.Conditions)
 	}
 }

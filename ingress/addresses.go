@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -105,7 +106,7 @@ func (p *addressPlanner) planAddresses() {
 		case !wanted[a] && !p.lost:
 			if !q.ip.calling {
 				q.forget = true
-				p.event(q, EventForgotten, q.was.Node, fmt.Sprintf("%s is no longer in ingress.reserved_ips: its assignment is unchanged", a))
+				p.event(q, condition.IngressForgotten, q.was.Node, fmt.Sprintf("%s is no longer in ingress.reserved_ips: its assignment is unchanged", a))
 			}
 		default:
 			all = append(all, q)
@@ -195,7 +196,7 @@ func (p *addressPlanner) applyManualFailover(q *plan) {
 		why, fix = whyPaused, inventory.ResumeFix("")
 	}
 	if why != "" {
-		p.addressCondition(q.address, "want", EventWaiting, a.Node,
+		p.addressCondition(q.address, "want", condition.IngressWaiting, a.Node,
 			fmt.Sprintf("the requested failover of %s is not possible: %s", q.address, why)).Fix = fix
 		return
 	}
@@ -348,7 +349,7 @@ func (p *addressPlanner) setNode(q *plan, to, reason string, counts bool) {
 	if from == "" || from == to {
 		message = fmt.Sprintf("assigning %s to %s: %s", q.address, to, reason)
 	}
-	p.event(q, EventMoved, to, message)
+	p.event(q, condition.IngressMoved, to, message)
 }
 
 // recentMoves are the moves that are not yet forgotten.
@@ -399,7 +400,7 @@ func (p *addressPlanner) predecessorOf(q *plan) *plan {
 	return nil
 }
 
-// addressCondition reports that a condition of a reserved IP stands. EventParameters lists kind.
+// addressCondition reports that a condition of a reserved IP stands.
 func (p *addressPlanner) addressCondition(ip netip.Addr, what string, kind inventory.EventType, node, message string) *inventory.Condition {
 	c := p.condition(fmt.Sprintf("ip %s %s", ip, what), kind, node, message)
 	c.Parameters = map[string]string{inventory.ParameterAddress: ip.String()}

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -116,7 +117,7 @@ func (d *namePlanner) reportUnbound() {
 		}
 	}
 	if node != "" {
-		d.condition("dns "+d.FQDN+" unbound", EventDNSUnbound, node,
+		d.condition("dns "+d.FQDN+" unbound", condition.DNSUnbound, node,
 			fmt.Sprintf("%s has no address to publish: %s", d.FQDN, notBound(node, address))).Fix = bindFix(address)
 	}
 }

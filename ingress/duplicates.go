@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/lostnode"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -37,7 +38,7 @@ func (p *pass) reportDuplicates() {
 			if p.State.Nodes.Get(d.Node) == nil {
 				fix += fmt.Sprintf(", or, if %s is permanently gone, %s", d.Node, lostnode.Removal(p.State, d.Node))
 			}
-			p.condition("node "+name+" duplicate of "+d.Node, EventDuplicateNode, name, message).Fix = fix
+			p.condition("node "+name+" duplicate of "+d.Node, condition.NodeDuplicate, name, message).Fix = fix
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -31,7 +32,7 @@ func (d *namePlanner) foreignRecords() (all []cloud.DNSRecord) {
 // reportForeignRecords reports each address that part of the visitors are sent to and that is no node's.
 func (d *namePlanner) reportForeignRecords() {
 	for _, x := range d.foreignRecords() {
-		c := d.condition(fmt.Sprintf("dns %s %s", d.FQDN, x.Data), EventDNSForeign, "", d.FQDN+": "+foreignText(x))
+		c := d.condition(fmt.Sprintf("dns %s %s", d.FQDN, x.Data), condition.DNSForeign, "", d.FQDN+": "+foreignText(x))
 		c.Fix = fmt.Sprintf("if it is unused, run `doctl compute domain records delete %s %d`", d.Domain, x.ID)
 		c.Parameters = map[string]string{inventory.ParameterAddress: x.Data}
 	}

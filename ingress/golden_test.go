@@ -57,12 +57,12 @@ func checkMessages(t testing.TB, d Decision) {
 	t.Helper()
 	for _, c := range d.Conditions {
 		inventorytest.CheckMessage(t, c.Type, c.Message)
-		inventorytest.CheckParameters(t, c.Type, c.Parameters, EventParameters)
+		inventorytest.CheckParameters(t, c.Type, c.Parameters)
 	}
 	for _, g := range d.Groups {
 		for _, e := range g.Events {
 			inventorytest.CheckMessage(t, e.Type, e.Message)
-			inventorytest.CheckParameters(t, e.Type, e.Parameters, EventParameters)
+			inventorytest.CheckParameters(t, e.Type, e.Parameters)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/control"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/eligibility"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -131,7 +132,7 @@ func (p *addressPlanner) lastResort(q *plan, not string) string {
 
 func (p *addressPlanner) reportStays(q *plan, though, why string) *inventory.Condition {
 	a := q.assignment()
-	return p.addressCondition(q.address, "stays", EventStays, a.Node,
+	return p.addressCondition(q.address, "stays", condition.IngressStays, a.Node,
 		fmt.Sprintf("%s stays on %s although %s: %s", q.address, a.Node, though, why))
 }
 
@@ -153,7 +154,7 @@ func (p *addressPlanner) moveFromRefusedNode(q *plan, words string) {
 	}
 	p.setNode(q, to, fmt.Sprintf("DigitalOcean rejected the assignment to %s: %s", node, words), false)
 	q.edit().Error = words
-	p.event(q, EventRefused, node, fmt.Sprintf("DigitalOcean rejected assigning %s to %s: %s", q.address, node, words))
+	p.event(q, condition.IngressRefused, node, fmt.Sprintf("DigitalOcean rejected assigning %s to %s: %s", q.address, node, words))
 }
 
 // nodeAfterRefusal returns the node that gets an address in place of the rejected one, or "" to keep trying that one.
@@ -210,7 +211,7 @@ func (p *addressPlanner) assignNode(q *plan) {
 		why, fix = whyPaused, inventory.ResumeFix("")
 	}
 	if why != "" {
-		p.addressCondition(q.address, "stays", EventStays, "", fmt.Sprintf("%s has no node: %s", q.address, why)).Fix = fix
+		p.addressCondition(q.address, "stays", condition.IngressStays, "", fmt.Sprintf("%s has no node: %s", q.address, why)).Fix = fix
 		return
 	}
 	reason := "first assignment"
@@ -264,7 +265,7 @@ func (p *addressPlanner) canKeep(q *plan, name string) bool {
 func (p *addressPlanner) adopt(q *plan, name string) {
 	n := q.edit()
 	n.Node, n.Droplet, n.Since, n.Reason, n.Verified = name, q.ip.seen.droplet, p.now, "it was already assigned there", time.Time{}
-	p.event(q, EventAdopted, name, fmt.Sprintf("%s is already assigned to %s", q.address, name))
+	p.event(q, condition.IngressAdopted, name, fmt.Sprintf("%s is already assigned to %s", q.address, name))
 }
 
 // reportForeign reports that a droplet which is no node holds an address, unless it is
@@ -279,12 +280,12 @@ func (p *addressPlanner) reportForeign(q *plan) {
 }
 
 func (p *addressPlanner) reportMissing(q *plan) {
-	p.addressCondition(q.address, "missing", EventMissing, "",
+	p.addressCondition(q.address, "missing", condition.IngressMissing, "",
 		fmt.Sprintf("the account has no reserved IP %s", q.address)).Fix = "create it at DigitalOcean, or remove it from ingress.reserved_ips"
 }
 
 func (p *addressPlanner) reportFailing(q *plan, words string) {
-	p.addressCondition(q.address, "failing", EventFailing, q.assignment().Node,
+	p.addressCondition(q.address, "failing", condition.IngressFailing, q.assignment().Node,
 		fmt.Sprintf("%s cannot be assigned to %s (will retry): %s", q.address, q.assignment().Node, words))
 }
 
@@ -295,7 +296,7 @@ func (p *addressPlanner) recordFailure(q *plan, words string) {
 	if a.Error != words {
 		q.edit().Error = words
 		if q.ip.tried.outcome == refused {
-			p.event(q, EventRefused, a.Node, fmt.Sprintf("DigitalOcean rejected assigning %s to %s: %s", q.address, a.Node, words))
+			p.event(q, condition.IngressRefused, a.Node, fmt.Sprintf("DigitalOcean rejected assigning %s to %s: %s", q.address, a.Node, words))
 		}
 	}
 }
@@ -345,7 +346,7 @@ func (p *addressPlanner) confirmAddress(q *plan) {
 	a.Error = ""
 	if a.Verified.IsZero() {
 		a.Verified = p.now
-		p.event(q, EventVerified, a.Node, fmt.Sprintf("%s is assigned to %s", q.address, a.Node))
+		p.event(q, condition.IngressVerified, a.Node, fmt.Sprintf("%s is assigned to %s", q.address, a.Node))
 	}
 }
 
@@ -371,14 +372,14 @@ func (p *addressPlanner) repairAddress(q *plan) {
 	case !q.ip.hasStrayed && p.canKeep(q, name):
 		p.adopt(q, name)
 	case p.isPaused():
-		p.addressCondition(q.address, "differs", EventDiffers, a.Node, fmt.Sprintf("%s is %s instead of on %s, and %s",
+		p.addressCondition(q.address, "differs", condition.IngressDiffers, a.Node, fmt.Sprintf("%s is %s instead of on %s, and %s",
 			q.address, where, a.Node, whyPaused)).Fix = inventory.ResumeFix("")
 	case p.nodes.holderStatus(a.Node).MustLeave(), p.State.Nodes.Get(a.Node) == nil:
 		// Nowhere better is known. A node that has yet to report may be dead.
 	default:
 		n := q.edit()
 		n.Verified, n.Error = time.Time{}, "it was "+where
-		p.event(q, EventRepaired, a.Node, fmt.Sprintf("%s was %s instead of on %s: reassigning it", q.address, where, a.Node))
+		p.event(q, condition.IngressRepaired, a.Node, fmt.Sprintf("%s was %s instead of on %s: reassigning it", q.address, where, a.Node))
 	}
 }
 
@@ -409,7 +410,7 @@ func (p *addressPlanner) retryAssign(q *plan) {
 func (p *addressPlanner) assignAddress(q *plan) {
 	a := q.was
 	if p.isPaused() {
-		p.addressCondition(q.address, "differs", EventDiffers, a.Node,
+		p.addressCondition(q.address, "differs", condition.IngressDiffers, a.Node,
 			fmt.Sprintf("%s needs to move to %s, but %s", q.address, a.Node, whyPaused)).Fix = inventory.ResumeFix("")
 		return
 	}
@@ -430,7 +431,7 @@ func (p *addressPlanner) getAddress(q *plan) {
 	case ip.getFailures > 0:
 		next = ip.getTried.Add(p.Settings.backoff(ip.getFailures))
 		if ip.getFailures > 2 {
-			p.addressCondition(q.address, "unseen", EventFailing, "",
+			p.addressCondition(q.address, "unseen", condition.IngressFailing, "",
 				fmt.Sprintf("cannot get the assignment of %s from DigitalOcean: %s", q.address, ip.getError))
 		}
 	case !ip.seen.sent.Before(ip.getTried):

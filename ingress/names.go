@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -64,7 +65,7 @@ func awaitsSettings(p *pass, was *inventory.DNSRecords) bool {
 func forgetName(p *pass, was *inventory.DNSRecords, why string) {
 	p.out.Groups = append(p.out.Groups, Group{
 		Writes: []Write{{DNS: was, Delete: true}},
-		Events: []inventory.Event{{Time: p.now, Type: EventDNSForgotten,
+		Events: []inventory.Event{{Time: p.now, Type: condition.DNSForgotten,
 			Message: fmt.Sprintf("%s %s: its %d records remain at DigitalOcean", was.FQDN, why, len(was.Records))}},
 	})
 }
@@ -120,7 +121,7 @@ func (d *namePlanner) planName() {
 		d.out.Groups = append(d.out.Groups, Group{Writes: []Write{{DNS: &d.next}}, Creates: d.creates, Events: d.events})
 	}
 	if d.next.Error != "" {
-		d.condition("dns "+d.FQDN+" failing", EventDNSFailing, "", fmt.Sprintf("%s: %s", d.FQDN, d.next.Error))
+		d.condition("dns "+d.FQDN+" failing", condition.DNSFailing, "", fmt.Sprintf("%s: %s", d.FQDN, d.next.Error))
 	}
 	d.listRecords()
 }
@@ -129,7 +130,7 @@ func (d *namePlanner) planName() {
 func (d *namePlanner) listRecords() {
 	f := d.f
 	if f.missing {
-		d.condition("dns "+d.FQDN+" missing", EventDNSMissing, "", fmt.Sprintf(
+		d.condition("dns "+d.FQDN+" missing", condition.DNSMissing, "", fmt.Sprintf(
 			"the account has no domain %s", d.Domain)).Fix = fmt.Sprintf("add it at DigitalOcean, or remove %s from ingress.dns", d.FQDN)
 	}
 	if f.listing {
@@ -202,7 +203,7 @@ func (d *namePlanner) resolveCreates() {
 			if o.message != "" {
 				message := fmt.Sprintf("DigitalOcean rejected creating %s: %s", text(*r), o.message)
 				if d.next.Error != message {
-					d.dnsEventf(EventDNSRefused, r.Node, "%s", message)
+					d.dnsEventf(condition.DNSRefused, r.Node, "%s", message)
 				}
 				d.next.Error = message
 			}
@@ -233,7 +234,7 @@ func (d *namePlanner) findUnrecorded(a netip.Addr) (id int64) {
 func (d *namePlanner) recordCreated(r *inventory.DNSRecord, id int64) {
 	r.ID, r.Asked, r.Since = id, time.Time{}, d.now
 	d.ours[id], d.changed = true, true
-	d.dnsEventf(EventDNSAdded, r.Node, "%s was added", text(*r))
+	d.dnsEventf(condition.DNSAdded, r.Node, "%s was added", text(*r))
 }
 
 // compareRecords compares what is on record with what the list shows.
@@ -244,7 +245,7 @@ func (d *namePlanner) compareRecords() {
 			return false
 		}
 		d.changed = true
-		d.dnsEventf(EventDNSRemoved, r.Node, "%s was removed: %s", text(r), r.Reason)
+		d.dnsEventf(condition.DNSRemoved, r.Node, "%s was removed: %s", text(r), r.Reason)
 		return true
 	})
 	for i := range d.next.Records {
@@ -263,13 +264,13 @@ func (d *namePlanner) compareRecords() {
 				continue
 			}
 			if !r.Leaving {
-				d.dnsEventf(EventDNSRepaired, r.Node, "%s was deleted externally: recreating it", text(*r))
+				d.dnsEventf(condition.DNSRepaired, r.Node, "%s was deleted externally: recreating it", text(*r))
 			}
 			r.ID, r.Asked, d.changed = 0, time.Time{}, true
 			continue
 		}
 		if !r.Leaving && !shows(x, r.Address) && list.sent.After(d.f.made[r.ID]) {
-			d.dnsEventf(EventDNSRepaired, r.Node, "%s was changed to %s externally: recreating it", text(*r), x.Data)
+			d.dnsEventf(condition.DNSRepaired, r.Node, "%s was changed to %s externally: recreating it", text(*r), x.Data)
 			r.Leaving, r.Reason, r.Since, d.changed = true, "it was changed to "+x.Data, d.now, true
 		}
 	}
@@ -278,7 +279,7 @@ func (d *namePlanner) compareRecords() {
 		gone := r.Leaving && r.ID == 0 && r.Asked.IsZero()
 		if gone {
 			d.changed = true
-			d.dnsEventf(EventDNSRemoved, r.Node, "%s is gone: %s", text(r), r.Reason)
+			d.dnsEventf(condition.DNSRemoved, r.Node, "%s is gone: %s", text(r), r.Reason)
 		}
 		return gone
 	})
@@ -311,7 +312,7 @@ func (d *namePlanner) adoptRecord(node string, a netip.Addr) {
 		r := inventory.DNSRecord{Address: a, Node: node, ID: id, Since: d.now}
 		d.next.Records = append(d.next.Records, r)
 		d.ours[id], d.changed = true, true
-		d.dnsEventf(EventDNSAdopted, node, "%s already exists", text(r))
+		d.dnsEventf(condition.DNSAdopted, node, "%s already exists", text(r))
 	}
 }
 
@@ -398,9 +399,9 @@ func (d *namePlanner) admitRemoval(r inventory.DNSRecord, reason string, isSpare
 	switch {
 	case !isSpare:
 		d.requestList()
-		d.condition(key, EventDNSKept, r.Node, kept+"no eligible node has another "+recordType(r.Address)+" record")
+		d.condition(key, condition.DNSKept, r.Node, kept+"no eligible node has another "+recordType(r.Address)+" record")
 	case d.isPaused():
-		d.condition(key, EventDNSKept, r.Node, kept+whyPaused).Fix = inventory.ResumeFix("")
+		d.condition(key, condition.DNSKept, r.Node, kept+whyPaused).Fix = inventory.ResumeFix("")
 	default:
 		return true
 	}
@@ -446,5 +447,5 @@ func (d *namePlanner) restoreRecord(r *inventory.DNSRecord) {
 	}
 	r.Leaving, r.Reason, r.Since, d.changed = false, "", d.now, true
 	d.sound[r.Address] = true
-	d.dnsEventf(EventDNSAdded, r.Node, "the removal of %s was cancelled", text(*r))
+	d.dnsEventf(condition.DNSAdded, r.Node, "the removal of %s was cancelled", text(*r))
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/control"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -28,7 +29,7 @@ func (d *namePlanner) deleteLeaving() {
 		case !d.isLeavingOnRecord(r): // not yet
 		case !d.admitRemoval(r, r.Reason, d.canRemove(r) || d.sound[r.Address]):
 		case !d.f.eager && del.failures > 0 && !d.waitUntil(del.ended.Add(d.Settings.backoff(del.failures))):
-			d.condition(key, EventDNSFailing, r.Node, fmt.Sprintf("%s: %s cannot be deleted (will retry): %s", d.FQDN, text(r), del.message))
+			d.condition(key, condition.DNSFailing, r.Node, fmt.Sprintf("%s: %s cannot be deleted (will retry): %s", d.FQDN, text(r), del.message))
 		case d.now.Sub(d.f.list.sent) > d.Settings.ListFresh || !d.f.list.sent.After(del.ended):
 			d.urgent = true
 		case d.spendShare(shareDNSDeletes):
@@ -156,7 +157,7 @@ func (d *namePlanner) admitCreate(a netip.Addr, node string) bool {
 		d.urgent = true
 		return false
 	case d.isPaused():
-		d.condition(fmt.Sprintf("dns %s %s", d.FQDN, a), EventDNSWaiting, node, what+" needs to be added, but "+whyPaused).Fix =
+		d.condition(fmt.Sprintf("dns %s %s", d.FQDN, a), condition.DNSWaiting, node, what+" needs to be added, but "+whyPaused).Fix =
 			inventory.ResumeFix("")
 		return false
 	case b.failures > 0 && !d.f.eager && !d.waitUntil(b.last.Add(control.Backoff(b.failures, d.Settings.RetryMin, createPause))):
@@ -164,7 +165,7 @@ func (d *namePlanner) admitCreate(a netip.Addr, node string) bool {
 	}
 	if last := d.f.lately[a]; len(last) == createsHourly && d.now.Sub(last[0]) < time.Hour {
 		if again := last[createsHourly-1].Add(createPause); !d.waitUntil(again) {
-			d.condition(fmt.Sprintf("dns %s %s", d.FQDN, a), EventDNSHeld, node, fmt.Sprintf(
+			d.condition(fmt.Sprintf("dns %s %s", d.FQDN, a), condition.DNSHeld, node, fmt.Sprintf(
 				"%s was created %d times within an hour and is missing again: its node is flapping, or another tool changes the domain; it "+
 					"will be recreated at %s", what, createsHourly, again.Format(time.RFC3339))).Fix = "`doproxy verify --repair` creates it now"
 			return false
@@ -189,7 +190,7 @@ func (d *namePlanner) correctTTLs() {
 			continue // it was taken, and the list does not show it
 		}
 		if c.failures > 0 {
-			d.condition(fmt.Sprintf("dns %s %s ttl", d.FQDN, r.Address), EventDNSFailing, r.Node,
+			d.condition(fmt.Sprintf("dns %s %s ttl", d.FQDN, r.Address), condition.DNSFailing, r.Node,
 				fmt.Sprintf("%s: the TTL of %s cannot be set to %d (will retry): %s", d.FQDN, text(r), d.ttl, c.message))
 			if !d.f.eager && !d.waitUntil(c.ended.Add(d.Settings.backoff(c.failures))) {
 				continue

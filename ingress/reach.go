@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/eligibility"
 	"github.com/doproxy/doproxy/internal/model/prose"
 )
@@ -16,7 +17,7 @@ func (p *pass) reportReach() {
 		st := p.nodes.status(name)
 		p.reportUnreachablePools(name, st)
 		if st.Cause == eligibility.CutOff {
-			p.condition("no internet "+name, EventNoInternet, name, name+" is cut off from the internet: other nodes cannot connect to its "+
+			p.condition("no internet "+name, condition.NodeNoInternet, name, name+" is cut off from the internet: other nodes cannot connect to its "+
 				"public address, no client arrives, and DigitalOcean's API does not respond to it").Fix =
 				"check its public network interface and firewall from DigitalOcean's console"
 			continue
@@ -53,7 +54,7 @@ func (p *pass) reportUnreachablePools(name string, st nodeStatus) {
 		message += fmt.Sprintf("; it keeps %s because of a forced failover", addresses[i])
 		fix += fmt.Sprintf("; to end the override, run `doproxy failover %s`", addresses[i])
 	}
-	p.condition("cut off "+name, EventCutOff, name, message).Fix = fix
+	p.condition("cut off "+name, condition.NodeCutOff, name, message).Fix = fix
 }
 
 func (p *pass) reportNoAPI(name string) {
@@ -63,7 +64,7 @@ func (p *pass) reportNoAPI(name string) {
 		message += ": scaling and failover are suspended while it leads"
 		fix += "; to elect another leader now, run `doproxy node restart " + name + "`"
 	}
-	p.condition("no API "+name, EventNoAPI, name, message).Fix = fix
+	p.condition("no API "+name, condition.NodeNoAPI, name, message).Fix = fix
 }
 
 // reportClosed reports the nodes to whose public addresses no peer connects. If that is so for all, a firewall probably admits only a CDN.
@@ -73,12 +74,12 @@ func (p *pass) reportClosed(closed []string) {
 	}
 	isOpen := func(name string) bool { return eligibility.IsPublicAddressOpen(p.State, name) }
 	if !slices.ContainsFunc(p.nodes.order, isOpen) {
-		p.condition("probes blocked", EventProbesBlocked, "", "the nodes cannot connect to each other's public addresses, so it takes up to "+
+		p.condition("probes blocked", condition.NodeProbesBlocked, "", "the nodes cannot connect to each other's public addresses, so it takes up to "+
 			"10s longer to notice one that is cut off from the internet").Fix = "allow the nodes' public addresses on the HTTP port in the firewall"
 		return
 	}
 	for _, name := range closed {
-		p.condition("unreachable "+name, EventUnreachable, name, fmt.Sprintf("other nodes cannot connect to %s's public address, so clients "+
+		p.condition("unreachable "+name, condition.NodeUnreachable, name, fmt.Sprintf("other nodes cannot connect to %s's public address, so clients "+
 			"may not either; it keeps its traffic", name)).Fix = "check its firewall and its load; to move its traffic, run `doproxy node drain " +
 			name + "`"
 	}

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -30,7 +31,7 @@ func answerVerify(p *pass, addresses *addressPlanner) {
 	}
 	p.out.Verified = p.Facts.verify
 	if len(addresses.plans) > 0 && p.Facts.listed.Before(since) {
-		p.differ(EventAddressUnknown, "reserved IPs", "", "they cannot be listed: "+p.Facts.listError)
+		p.differ(condition.ReservedIPUnknown, "reserved IPs", "", "they cannot be listed: "+p.Facts.listError)
 	} else {
 		addresses.addressDifferences()
 	}
@@ -49,11 +50,11 @@ func (p *addressPlanner) addressDifferences() {
 		switch {
 		case q.forget:
 		case seen.missing:
-			p.differ(EventAddressMissing, q.address.String(), "", "the account has no such reserved IP")
+			p.differ(condition.ReservedIPMissing, q.address.String(), "", "the account has no such reserved IP")
 		case a == nil || a.Node == "":
-			p.differ(EventAddressUnassigned, q.address.String(), "", "no node is selected for it")
+			p.differ(condition.ReservedIPUnassigned, q.address.String(), "", "no node is selected for it")
 		case seen.droplet != a.Droplet:
-			p.differ(EventAddressHolder, q.address.String(), a.Node,
+			p.differ(condition.ReservedIPHolder, q.address.String(), a.Node,
 				fmt.Sprintf("it is assigned to droplet %d instead of %s, droplet %d", seen.droplet, a.Node, a.Droplet))
 		}
 	}
@@ -62,7 +63,7 @@ func (p *addressPlanner) addressDifferences() {
 func (d *namePlanner) nameDifferences(since time.Time) {
 	fqdn, f := d.FQDN, d.f
 	if f.list == nil || f.list.sent.Before(since) {
-		d.differ(EventDNSUnknown, fqdn, "", "its records cannot be listed: "+f.listError)
+		d.differ(condition.DNSUnknown, fqdn, "", "its records cannot be listed: "+f.listError)
 		return
 	}
 	ours := map[int64]inventory.DNSRecord{}
@@ -72,7 +73,7 @@ func (d *namePlanner) nameDifferences(since time.Time) {
 		}
 	}
 	for _, x := range d.foreignRecords() {
-		d.differ(EventDNSForeign, fqdn, "", foreignText(x))
+		d.differ(condition.DNSForeign, fqdn, "", foreignText(x))
 	}
 	there := map[netip.Addr]bool{}
 	for _, x := range f.list.all {
@@ -82,11 +83,11 @@ func (d *namePlanner) nameDifferences(since time.Time) {
 		switch {
 		case !mine: // another's, see foreignRecords
 		case !shows(x, r.Address):
-			d.differ(EventDNSChanged, fqdn, r.Node, fmt.Sprintf("%s is now %s", text(r), x.Data))
+			d.differ(condition.DNSChanged, fqdn, r.Node, fmt.Sprintf("%s is now %s", text(r), x.Data))
 		case r.Leaving:
-			d.differ(EventDNSLeaving, fqdn, r.Node, fmt.Sprintf("%s is pending removal: %s", text(r), r.Reason))
+			d.differ(condition.DNSLeaving, fqdn, r.Node, fmt.Sprintf("%s is pending removal: %s", text(r), r.Reason))
 		case x.TTL != d.ttl:
-			d.differ(EventDNSTTL, fqdn, r.Node, fmt.Sprintf("%s has TTL %d instead of %d", text(r), x.TTL, d.ttl))
+			d.differ(condition.DNSTTL, fqdn, r.Node, fmt.Sprintf("%s has TTL %d instead of %d", text(r), x.TTL, d.ttl))
 		}
 	}
 	for _, name := range d.nodes.order {
@@ -96,7 +97,7 @@ func (d *namePlanner) nameDifferences(since time.Time) {
 		}
 		for _, a := range boundAddresses(st.node) {
 			if !there[a] && d.nodes.addressConflict(name, a) == "" {
-				d.differ(EventDNSMissing, fqdn, name, fmt.Sprintf("%s %s (%s) is missing", recordType(a), a, name))
+				d.differ(condition.DNSMissing, fqdn, name, fmt.Sprintf("%s %s (%s) is missing", recordType(a), a, name))
 			}
 		}
 	}

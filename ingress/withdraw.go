@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -34,7 +35,7 @@ func (d *namePlanner) withdrawRecords() {
 		return
 	}
 	if d.isPaused() {
-		d.condition("dns "+d.FQDN+" withdrawn", EventDNSKept, "", d.FQDN+": its records are kept because "+whyPaused).Fix =
+		d.condition("dns "+d.FQDN+" withdrawn", condition.DNSKept, "", d.FQDN+": its records are kept because "+whyPaused).Fix =
 			inventory.ResumeFix("")
 		return
 	}
@@ -51,7 +52,7 @@ func (d *namePlanner) withdrawRecords() {
 	own := d.listedOwnRecords()
 	switch {
 	case len(own) == 0:
-		d.dnsEventf(EventDNSRemoved, "", "this cluster's records were removed: %s", d.was.Records[0].Reason)
+		d.dnsEventf(condition.DNSRemoved, "", "this cluster's records were removed: %s", d.was.Records[0].Reason)
 		d.out.Groups = append(d.out.Groups, Group{Writes: []Write{{DNS: d.was, Delete: true}}, Events: d.events})
 	case len(d.foreignRecords()) == 0:
 		forgetName(d.pass, d.was, "is no longer in ingress.dns, and resolves to no other machine")
@@ -77,7 +78,7 @@ func (d *namePlanner) withdrawRecord(x cloud.DNSRecord) {
 	var retryAt time.Time
 	if del := d.f.deletes[x.ID]; del.failures > 0 {
 		retryAt = del.ended.Add(d.Settings.backoff(del.failures))
-		d.condition(fmt.Sprintf("dns %s %s", d.FQDN, x.Data), EventDNSFailing, "",
+		d.condition(fmt.Sprintf("dns %s %s", d.FQDN, x.Data), condition.DNSFailing, "",
 			fmt.Sprintf("%s: %s %s cannot be deleted (will retry): %s", d.FQDN, x.Type, x.Data, del.message))
 	}
 	if d.waitUntil(retryAt) && d.spendShare(shareDNSDeletes) {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -35,19 +36,19 @@ func (r *Requests) audit(ctx context.Context, id string) {
 	}
 	drift, err := r.o.HAProxy.Audit(ctx)
 	if err != nil {
-		add(EventHAProxySilent, r.o.Node, err.Error())
+		add(condition.HAProxySilent, r.o.Node, err.Error())
 	}
 	for _, d := range drift {
-		add(EventHAProxyDrift, d.Subject, d.Message+"; fixed")
+		add(condition.HAProxyDrift, d.Subject, d.Message+"; fixed")
 	}
 	// What was being applied when the audit began is no difference.
 	want := int64(r.o.Mirror.State().Inventory)
 	status, err := r.o.HAProxy.Wait(ctx, func(s haproxy.Status) bool { return s.Applied >= want || s.Error != "" })
 	if err != nil || status.Error != "" {
-		add(EventHAProxyBehind, r.o.Node, "it is out of sync with the inventory: "+status.Error)
+		add(condition.HAProxyBehind, r.o.Node, "it is out of sync with the inventory: "+status.Error)
 	}
 	for _, c := range r.o.Reporter.Conditions(SourceScaleInGuard) {
-		add(EventHAProxyHeld, c.Pool, c.Message)
+		add(condition.HAProxyHeld, c.Pool, c.Message)
 	}
 	for _, c := range r.o.Reporter.Conditions(SourceRoutes) {
 		add(inventory.EventRouteLost, c.Pool, c.Message)

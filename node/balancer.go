@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
@@ -244,7 +245,7 @@ func (b *Balancer) reportUnsaved(err error) {
 	}
 	node := b.o.Reporter.o.Self.Name
 	c := inventory.Condition{
-		Key: string(EventInventoryUnsaved), Type: EventInventoryUnsaved, Node: node, Since: timing.StampNow(),
+		Key: string(condition.NodeUnsaved), Type: condition.NodeUnsaved, Node: node, Since: timing.StampNow(),
 		Message: fmt.Sprintf("%s cannot save the inventory, and would start with a stale copy if the store is down: %v", node, err),
 		Fix:     cmp.Or(inventory.DiskFix(err), "give the agent's user write access to "+filepath.Dir(b.o.SavedFile)),
 	}

@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -11,7 +12,7 @@ import (
 func (r *Reporter) reportBusyPorts(ports string) {
 	before, node := r.Conditions(sourceBusyPorts), r.o.Self.Name
 	c := inventory.Condition{
-		Key: string(EventPortBusy), Type: EventPortBusy, Node: node, Since: timing.StampNow(),
+		Key: string(condition.HAProxyPort), Type: condition.HAProxyPort, Node: node, Since: timing.StampNow(),
 		Message: fmt.Sprintf("HAProxy on %s does not listen on %s: in use by another program", node, ports),
 		Fix:     "stop that program (`ss -ltnp` names it), or choose another port; HAProxy binds the port once it is free",
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -13,7 +14,7 @@ func (r *Reporter) reportCapacity(s haproxy.Status) {
 	before, node := r.current().status, r.o.Self.Name
 	if cut := s.CutConnections - before.CutConnections; cut > 0 {
 		r.o.Journal.Record(inventory.Event{
-			Type: EventConnectionsCut, Node: node,
+			Type: condition.HAProxyConnectionsCut, Node: node,
 			Message: fmt.Sprintf("HAProxy on %s has too many old workers, and cut %d of their connections to free memory", node, cut),
 			Fix:     "reload less often, use larger load balancers, or raise haproxy.max_old_workers",
 		})
@@ -21,7 +22,7 @@ func (r *Reporter) reportCapacity(s haproxy.Status) {
 	switch {
 	case s.IsOverloaded && !before.IsOverloaded:
 		c := inventory.Condition{
-			Key: string(EventOverloaded), Type: EventOverloaded, Node: node, Since: timing.StampNow(),
+			Key: string(condition.HAProxyOverloaded), Type: condition.HAProxyOverloaded, Node: node, Since: timing.StampNow(),
 			Message: fmt.Sprintf("HAProxy on %s is at its connection limit: new connections wait or time out", node),
 			Fix:     "use larger load balancers, or raise haproxy.maxconn (or a frontend's own maxconn) if the node has free memory",
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/scalein"
@@ -19,7 +20,7 @@ func (b *Balancer) reportHolds(holds []scalein.HeldServers, held []*inventory.Dr
 	now := make([]inventory.Condition, 0, len(holds))
 	for _, h := range holds {
 		c := inventory.Condition{
-			Key: "guard " + h.Pool, Type: EventServersHeld, Pool: h.Pool, Node: b.o.Node,
+			Key: "guard " + h.Pool, Type: condition.NodeHeld, Pool: h.Pool, Node: b.o.Node,
 			Message: heldMessage(h), Fix: heldFix(h), Since: timestamp(b.o.Now), Names: h.Names,
 		}
 		if i := slices.IndexFunc(before, func(old inventory.Condition) bool { return old.Key == c.Key }); i >= 0 {
@@ -36,7 +37,7 @@ func (b *Balancer) reportHolds(holds []scalein.HeldServers, held []*inventory.Dr
 	if len(now) == 0 {
 		b.o.Logger.Info("the scale-in guard no longer blocks any removal")
 		b.o.Journal.Record(inventory.Event{
-			Type: EventServersReleased, Node: b.o.Node, Message: "the scale-in guard no longer blocks any removal",
+			Type: condition.NodeReleased, Node: b.o.Node, Message: "the scale-in guard no longer blocks any removal",
 		})
 	}
 	b.o.Reporter.set(func(f *facts) { f.conditions[SourceScaleInGuard], f.held = now, held })

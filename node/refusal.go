@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -24,7 +25,7 @@ func (r *Reporter) SetStatus(s haproxy.Status) {
 		r.o.Journal.Record(inventory.Event{Type: now[0].Type, Node: now[0].Node, Message: now[0].Message, Fix: now[0].Fix})
 	case len(now) == 0 && len(before) > 0 && s.State == haproxy.Running:
 		r.o.Journal.Record(inventory.Event{
-			Type: EventHAProxyAccepted, Node: r.o.Self.Name, Message: "HAProxy runs the desired configuration again",
+			Type: condition.HAProxyAccepted, Node: r.o.Self.Name, Message: "HAProxy runs the desired configuration again",
 		})
 	}
 }
@@ -44,7 +45,7 @@ func refusal(node string, s haproxy.Status) []inventory.Condition {
 		return nil
 	}
 	c := inventory.Condition{
-		Key: string(EventHAProxyRefused), Type: EventHAProxyRefused, Node: node, Since: timing.Stamp(s.ErrorAt),
+		Key: string(condition.HAProxyRefused), Type: condition.HAProxyRefused, Node: node, Since: timing.Stamp(s.ErrorAt),
 		Message: fmt.Sprintf("HAProxy on %s keeps its previous configuration because the new one failed to load: %s", node, s.Error),
 		Fix: "fix the template or certificate named in the error, then run `doproxy reload --all`; test a template with `doproxy generate " +
 			"--template FILE`",

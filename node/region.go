@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -65,7 +66,7 @@ func (r *Registrar) reportRegion(state *inventory.State) {
 		return
 	}
 	c := inventory.Condition{
-		Key: string(EventRegionUnknown), Type: EventRegionUnknown, Node: r.o.Self.Name, Since: timestamp(r.o.Now),
+		Key: string(condition.NodeRegion), Type: condition.NodeRegion, Node: r.o.Self.Name, Since: timestamp(r.o.Now),
 		Message: "this node's region is unknown, so it uses private addresses for droplets in all regions: " + problem,
 		Fix:     "set advertise.region in this node's doproxy.yml and restart its agent",
 	}

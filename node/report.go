@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -404,7 +405,7 @@ func (r *Reporter) report(state *inventory.State, f *facts, droplets *dropletRep
 		n.Conditions = append(n.Conditions, found...)
 	}
 	n.Conditions = slices.DeleteFunc(n.Conditions, func(c inventory.Condition) bool { // the rollout guard needs no response times
-		return c.Type == EventResponseTimesMissing && !slices.Contains(canaries(state), c.Pool)
+		return c.Type == condition.HAProxyUntimed && !slices.Contains(canaries(state), c.Pool)
 	})
 	f.reportCertificates(n, state.Nodes.Get(self.Name))
 	if f.isLeaving {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
@@ -41,7 +42,7 @@ func (t *timesCheck) missingTimes(node string, sample haproxy.Sample, before []i
 			continue
 		}
 		c := inventory.Condition{
-			Key: "response-times " + pool, Type: EventResponseTimesMissing, Pool: pool, Node: node, Since: timing.Stamp(sample.Counted),
+			Key: "response-times " + pool, Type: condition.HAProxyUntimed, Pool: pool, Node: node, Since: timing.Stamp(sample.Counted),
 			Message: fmt.Sprintf("HAProxy on %s does not log response times for pool %s: canary analysis uses only the error rate", node, pool),
 			Fix: "copy the .LogResponses lines from `doproxy generate --default-template` into your HAProxy template, then run `doproxy " +
 				"reload --all`; see `doproxy help docs/haproxy-template.md#response-times`",

@@ -11,6 +11,7 @@ import (
 
 	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/control/controltest"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/inventorytest"
 )
@@ -147,7 +148,7 @@ func TestNodeStaysAway(t *testing.T) {
 			t.Errorf("%s stays away; %v restarted: %+v", c.stuck, c.order(), r)
 		}
 		c.Until(time.Minute, "a condition says so", func() bool {
-			return slices.ContainsFunc(c.Report().Conditions, func(c inventory.Condition) bool { return c.Type == EventAbsent })
+			return slices.ContainsFunc(c.Report().Conditions, func(c inventory.Condition) bool { return c.Type == condition.NodeAbsent })
 		})
 		c.Put(c.Keys.Node(c.stuck), inventory.Node{Name: c.stuck, HAProxy: "running", Started: time.Now()})
 		c.Until(time.Minute, "the condition has gone", func() bool { return len(c.Report().Conditions) == 0 })

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/eligibility"
 	"github.com/doproxy/doproxy/internal/model/readiness"
 	"github.com/doproxy/doproxy/inventory"
@@ -243,7 +244,7 @@ func (p *planner) reportAbsent() {
 		return
 	}
 	p.Conditions = []inventory.Condition{{
-		Key: string(EventAbsent) + "/" + p.step.Node, Type: EventAbsent, Node: p.step.Node,
+		Key: string(condition.NodeAbsent) + "/" + p.step.Node, Type: condition.NodeAbsent, Node: p.step.Node,
 		Message: fmt.Sprintf("the rolling restart stopped because %s did not recover: %s", p.step.Node, p.missing()),
 		Fix:     strings.Join(p.work.Fixes(), "; "),
 	}}

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"net"
 
-	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/server/internal/access"
 	"github.com/doproxy/doproxy/server/internal/cloudtokenservice"
@@ -44,47 +43,6 @@ type (
 	Session = access.Session
 	// TLSFiles configures a TLS listener.
 	TLSFiles = transport.TLSFiles
-)
-
-// Event and condition types that the API produces. docs/events.md describes them.
-const (
-	EventPoolApplied         = condition.PoolApplied
-	EventPoolRebalancing     = condition.PoolRebalancing
-	EventPoolScaled          = condition.PoolScaled
-	EventPoolDeleted         = condition.PoolDeleted
-	EventPoolResumed         = condition.PoolResumed
-	EventRolloutPaused       = condition.RolloutPaused
-	EventRolloutResumed      = condition.RolloutResumed
-	EventRolloutPromoted     = condition.RolloutPromoted
-	EventRolloutUndone       = condition.RolloutUndone
-	EventRolloutRestarted    = condition.RolloutRestarted
-	EventCreateRequested     = condition.DropletsCreateRequested
-	EventDeleteRequested     = condition.DropletsDeleteRequested
-	EventImportRequested     = condition.DropletsImportRequested
-	EventDropletsProtected   = condition.DropletsProtected
-	EventDropletsUnprotected = condition.DropletsUnprotected
-	EventScaleInConfirmed    = condition.GuardConfirmed
-	EventClusterResumed      = condition.ClusterResumed
-	EventClusterRebuilt      = condition.ClusterRebuilt
-	EventRecordDeleted       = condition.RecordDeleted
-	EventVerifyRequested     = condition.VerifyRequested
-	EventReloadRequested     = condition.ReloadRequested
-	EventFailoverRequested   = condition.ReservedIPFailoverRequested
-	EventTokenCreated        = condition.AccessTokenCreated
-	EventTokenRevoked        = condition.AccessTokenRevoked
-	EventCertificateIssued   = condition.AccessCertificateIssued
-	EventCertificateRevoked  = condition.AccessCertificateRevoked
-	EventAuthorityRotated    = condition.AccessAuthorityRotated
-	EventAuthoritiesRetired  = condition.AccessAuthoritiesRetired
-	EventStoreCreated        = condition.StoreBegun
-	EventStoreJoined         = condition.StoreJoined
-	EventStoreMemberRemoved  = condition.StoreRemoved
-	EventStoreSteppedDown    = condition.StoreSteppedDown
-	EventStoreKeysRotated    = condition.StoreKeysRotated
-	EventDropletFailed       = condition.DropletFailed
-	EventSurplusKept         = condition.PoolSurplusKept
-	EventDrainWaiting        = condition.NodeDraining
-	EventCostUnknown         = condition.ForecastCostUnknown
 )
 
 // CheckListen validates an API address: "unix:/path" or host:port. Addresses other than loopback need TLS.

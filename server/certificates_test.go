@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server"
@@ -223,7 +224,7 @@ func TestAuthorityKeyIsLost(t *testing.T) {
 	members.lost.Store(3)
 	members.members.Store(1)
 	c.commit(inventory.Txn{Ops: []inventory.Op{{Key: keys.Leader(), Value: []byte("lb1")}}})
-	waitEvent(t, c.nodes[0], server.EventAuthorityRotated)
+	waitEvent(t, c.nodes[0], condition.AccessAuthorityRotated)
 	s.issue(t, "bob", pb.Role_ROLE_VIEWER)
 	if err := callAs(t, alice.connect(t, s)); err != nil {
 		t.Error(err)

@@ -12,7 +12,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/doproxy/doproxy/certificates"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	ui "github.com/doproxy/doproxy/internal/ui/web"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -53,7 +53,7 @@ func TestPagesShowApplicationByRole(t *testing.T) {
 		BootFailure: &inventory.BootFailure{Message: "it exited", Log: []string{"KeyError"}},
 	}, 0)}})
 	c.commit(inventory.Txn{Ops: []inventory.Op{inventory.Overwrite(keys, &inventory.Report{Conditions: []inventory.Condition{{
-		Key: "dns", Type: certificates.EventElsewhere, Parameters: map[string]string{certificates.ParameterHost: "shop.example.com"}}}}, 0)}})
+		Key: "dns", Type: condition.HTTPSElsewhere, Parameters: map[string]string{condition.ParameterHost: "shop.example.com"}}}}, 0)}})
 
 	ofViewers := []string{"sh -c 'serve redis://app:***@cache'", "chatty", "postgres://app:***@db/shop", "STRIPE_KEY", "KeyError", "shop.example.com"}
 	ofOperators := append(slices.Clone(ofViewers), "Application log")

@@ -7,7 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/doproxy/doproxy/fleet/preflight"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -20,7 +20,7 @@ func TestDryRunForesees(t *testing.T) {
 	c.options.Preflight = func(_ context.Context, _ *inventory.State, pools ...*inventory.Pool) (all []inventory.Condition, err error) {
 		for _, p := range pools {
 			if p.Template.Image == "gone" {
-				all = append(all, inventory.Condition{Key: "now", Type: preflight.EventTemplateUnusable, Pool: p.Name, Message: "gone is gone"})
+				all = append(all, inventory.Condition{Key: "now", Type: condition.TemplateUnusable, Pool: p.Name, Message: "gone is gone"})
 			}
 		}
 		return all, outage
@@ -47,7 +47,7 @@ func TestDryRunForesees(t *testing.T) {
 	}
 	outage = errors.New("no answer")
 	c.tell(&inventory.Report{Conditions: []inventory.Condition{
-		{Key: "reported", Type: preflight.EventTemplateUnusable, Pool: "web"}, {Key: "another", Type: preflight.EventTemplateUnusable, Pool: "api"},
+		{Key: "reported", Type: condition.TemplateUnusable, Pool: "web"}, {Key: "another", Type: condition.TemplateUnusable, Pool: "api"},
 	}})
 	if got := apply("gone"); got != "" {
 		t.Errorf("nobody knows of a template to come: %q", got)

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/fleet"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -426,8 +426,8 @@ func TestWhatHoldsUpARollout(t *testing.T) {
 	since := c.rollout().Since
 	tell := func(stalled time.Time) {
 		c.tell(&inventory.Report{Node: "lb1", Conditions: []inventory.Condition{
-			{Key: "replaced web", Type: fleet.EventHealing, Pool: "web", Message: "web-1 is being replaced", Since: since},
-			{Key: "rollout web", Type: fleet.EventRolloutStalled, Pool: "web", Message: "no progress", Since: stalled},
+			{Key: "replaced web", Type: condition.HealingReplacing, Pool: "web", Message: "web-1 is being replaced", Since: since},
+			{Key: "rollout web", Type: condition.RolloutStalled, Pool: "web", Message: "no progress", Since: stalled},
 		}})
 	}
 	held := func() (types []string) {
@@ -444,7 +444,7 @@ func TestWhatHoldsUpARollout(t *testing.T) {
 		t.Errorf("held up by %v", got)
 	}
 	tell(since.Add(time.Minute))
-	if got := held(); !slices.Equal(got, []string{string(fleet.EventRolloutStalled)}) {
+	if got := held(); !slices.Equal(got, []string{string(condition.RolloutStalled)}) {
 		t.Errorf("held up by %v, want the stall alone", got)
 	}
 }

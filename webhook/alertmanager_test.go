@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/testutil/freeport"
 	"github.com/doproxy/doproxy/internal/testutil/need"
 	"github.com/doproxy/doproxy/inventory"
@@ -71,7 +72,7 @@ receivers: [{name: test, webhook_configs: [{url: %q}]}]`, receiver.URL), 0o600);
 			}
 		}
 	}
-	send(inventory.Event{Type: webhook.EventTest, Time: time.Now()})
+	send(inventory.Event{Type: condition.WebhookTest, Time: time.Now()})
 	await("firing", "webhook.test", 1)
 	events := make([]inventory.Event, 30)
 	for i := range events {
@@ -84,7 +85,7 @@ receivers: [{name: test, webhook_configs: [{url: %q}]}]`, receiver.URL), 0o600);
 		t.Errorf("got %v", a)
 	}
 	for _, e := range events {
-		e.Type, e.Time = webhook.EventIncidentResolved, time.Now().Add(20*time.Second) // the leader's clock is ahead
+		e.Type, e.Time = condition.IncidentResolved, time.Now().Add(20*time.Second) // the leader's clock is ahead
 		send(e)
 	}
 	await("resolved", "pool.down", 1)

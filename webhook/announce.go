@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -56,7 +57,7 @@ func (o *outbox) hasAlertFor(key string) bool {
 
 // joinsOutage reports whether an event starts a lesser incident of a pool whose outage is open in a pager.
 func (o *outbox) joinsOutage(e inventory.Event) bool {
-	isLesser := e.Type == EventIncidentStarted && e.Parameters[ParameterSeverity] != "critical"
+	isLesser := e.Type == condition.IncidentStarted && e.Parameters[condition.ParameterSeverity] != "critical"
 	return isLesser && e.Pool != "" && o.hasAlertFor("outage/pool/"+e.Pool)
 }
 
@@ -88,14 +89,14 @@ func (o *outbox) nextAnnouncement(st *inventory.State, now time.Time) message {
 	}
 	// An outage goes first, so that its pool's warnings can join it.
 	slices.SortStableFunc(due, func(a, b inventory.Event) int {
-		return strings.Compare(a.Parameters[ParameterSeverity], b.Parameters[ParameterSeverity])
+		return strings.Compare(a.Parameters[condition.ParameterSeverity], b.Parameters[condition.ParameterSeverity])
 	})
 
 	if len(due) == 0 {
 		return message{}
 	}
 	if !o.isGrouping() {
-		return message{events: due[:1], announced: []string{due[0].Parameters[ParameterKey]}}
+		return message{events: due[:1], announced: []string{due[0].Parameters[condition.ParameterKey]}}
 	}
 	m := o.groupIncidents(st, due)
 	m.ids = nil // they are not pending
@@ -107,7 +108,7 @@ func (o *outbox) markAnnounced(m message) {
 	settled := slices.Clone(m.announced)
 	for _, e := range o.pending {
 		if len(o.unannounced) > 0 && isIncident(&e) && slices.Contains(m.ids, e.ID) {
-			settled = append(settled, e.Parameters[ParameterKey])
+			settled = append(settled, e.Parameters[condition.ParameterKey])
 		}
 	}
 	left := slices.DeleteFunc(slices.Clone(o.unannounced), func(key string) bool { return slices.Contains(settled, key) })

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -86,8 +87,8 @@ func groupEvents(events []inventory.Event) [][]inventory.Event {
 // lineOf returns an event as one line, so that its text cannot pose as another event or start a Markdown block.
 func lineOf(e inventory.Event) string {
 	text := strings.TrimSpace(fmt.Sprintf("%s %s", subjectType(&e), cmp.Or(e.Droplet, e.Pool, e.Node))) + ": " + clip(e.Message, maxMessage)
-	if e.Type == EventIncidentStarted {
-		text = strings.ToUpper(e.Parameters[ParameterSeverity]) + " " + text + ". Since " + prose.Time(startOf(e))
+	if e.Type == condition.IncidentStarted {
+		text = strings.ToUpper(e.Parameters[condition.ParameterSeverity]) + " " + text + ". Since " + prose.Time(startOf(e))
 		if e.Fix != "" {
 			text += ". Fix: " + e.Fix
 		}
@@ -99,7 +100,7 @@ func lineOf(e inventory.Event) string {
 
 // textOf returns the lines of an event, a group or a digest.
 func textOf(e inventory.Event) string {
-	if e.Type == "" || isIncident(&e) && e.Parameters[ParameterKeys] != "" {
+	if e.Type == "" || isIncident(&e) && e.Parameters[parameterKeys] != "" {
 		return e.Message
 	}
 	return lineOf(e)

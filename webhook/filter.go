@@ -11,15 +11,15 @@ import (
 func Wants(w *inventory.Webhook, e *inventory.Event) bool {
 	kind := subjectType(e)
 	switch {
-	case kind == EventTest: // its receiver has it already
+	case kind == condition.WebhookTest: // its receiver has it already
 		return false
 	case !matchesTypes(w, e), len(w.Pools) > 0 && !slices.Contains(w.Pools, e.Pool),
-		kind == EventFailing && e.Parameters[ParameterWebhook] == w.Name:
+		kind == condition.WebhookFailing && e.Parameters[condition.ParameterWebhook] == w.Name:
 		return false
 	case w.Incidents != "":
-		return isIncident(e) && condition.ParseSeverity(e.Parameters[ParameterSeverity]) >= condition.ParseSeverity(w.Incidents)
+		return isIncident(e) && condition.ParseSeverity(e.Parameters[condition.ParameterSeverity]) >= condition.ParseSeverity(w.Incidents)
 	case isIncident(e):
-		return w.NeedsAction && e.Parameters[ParameterNeedsAction] != ""
+		return w.NeedsAction && e.Parameters[condition.ParameterNeedsAction] != ""
 	}
 	return !w.NeedsAction || e.Fix != ""
 }
@@ -28,7 +28,7 @@ func Wants(w *inventory.Webhook, e *inventory.Event) bool {
 // Alertmanager, which routes by the form.
 func matchesTypes(w *inventory.Webhook, e *inventory.Event) bool {
 	isMatch := subjectType(e).IsAmong(w.Types)
-	beganAs, became := inventory.EventType(e.Parameters[ParameterBeganAs]), inventory.EventType(e.Parameters[ParameterBecame])
+	beganAs, became := inventory.EventType(e.Parameters[condition.ParameterBeganAs]), inventory.EventType(e.Parameters[condition.ParameterBecame])
 	switch {
 	case !isIncident(e):
 		return isMatch
@@ -55,13 +55,13 @@ func IgnoresNeedlessResolutions(w *inventory.Webhook) bool {
 }
 
 func isIncident(e *inventory.Event) bool {
-	return e.Type == EventIncidentStarted || e.Type == EventIncidentResolved
+	return e.Type == condition.IncidentStarted || e.Type == condition.IncidentResolved
 }
 
 // subjectType returns the type of an incident's condition, or of any other event.
 func subjectType(e *inventory.Event) inventory.EventType {
 	if isIncident(e) {
-		return inventory.EventType(e.Parameters[ParameterCondition])
+		return inventory.EventType(e.Parameters[condition.ParameterCondition])
 	}
 	return e.Type
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
@@ -66,9 +67,9 @@ func encodeDiscord(req *http.Request, cluster string, _ *inventory.Webhook, e in
 func encodeNtfy(req *http.Request, cluster string, _ *inventory.Webhook, e inventory.Event) ([]byte, error) {
 	req.Header.Set("Content-Type", "text/plain; charset=utf-8")
 	req.Header.Set("Title", "doproxy "+cluster)
-	if e.Type == EventIncidentStarted && e.Parameters[ParameterSeverity] == "critical" {
+	if e.Type == condition.IncidentStarted && e.Parameters[condition.ParameterSeverity] == "critical" {
 		req.Header.Set("Priority", "urgent")
-	} else if e.Type == EventIncidentResolved {
+	} else if e.Type == condition.IncidentResolved {
 		req.Header.Set("Title", "doproxy "+cluster+": resolved")
 	}
 	return []byte(clip(textOf(e), maxNtfyText)), nil
@@ -76,20 +77,20 @@ func encodeNtfy(req *http.Request, cluster string, _ *inventory.Webhook, e inven
 
 func encodePagerDuty(_ *http.Request, cluster string, w *inventory.Webhook, e inventory.Event) ([]byte, error) {
 	const maxKey, maxSummary = 255, 1024
-	key := cluster + "/" + cmp.Or(e.Parameters[ParameterKey], e.ID)
-	if uid := e.Parameters[ParameterClusterUID]; uid != "" {
+	key := cluster + "/" + cmp.Or(e.Parameters[condition.ParameterKey], e.ID)
+	if uid := e.Parameters[condition.ParameterClusterUID]; uid != "" {
 		key = uid + "/" + key
 	}
 	if len(key) > maxKey {
 		key = fmt.Sprintf("%x", sha256.Sum256([]byte(key)))
 	}
 	body := object{"routing_key": strings.TrimSpace(w.RoutingKey), "dedup_key": key, "event_action": "resolve"}
-	if e.Type != EventIncidentResolved {
+	if e.Type != condition.IncidentResolved {
 		lines := strings.Split(textOf(e), "\n")
 		body["event_action"], body["payload"] = "trigger", object{
 			"summary": clip(cluster+": "+strings.Join(lines, " "), maxSummary), "source": cluster, "timestamp": startOf(e),
-			"severity": cmp.Or(e.Parameters[ParameterSeverity], "info"), "class": subjectType(&e),
-			"custom_details": object{"incidents": lines, "keys": strings.Fields(e.Parameters[ParameterKeys])},
+			"severity": cmp.Or(e.Parameters[condition.ParameterSeverity], "info"), "class": subjectType(&e),
+			"custom_details": object{"incidents": lines, "keys": strings.Fields(e.Parameters[parameterKeys])},
 		}
 	}
 	return json.Marshal(body)
@@ -98,7 +99,7 @@ func encodePagerDuty(_ *http.Request, cluster string, w *inventory.Webhook, e in
 // encodeAlertmanager sends one alert for each form that an incident has taken.
 func encodeAlertmanager(_ *http.Request, cluster string, w *inventory.Webhook, e inventory.Event) ([]byte, error) {
 	var alerts []object
-	for _, kind := range []inventory.EventType{subjectType(&e), inventory.EventType(e.Parameters[ParameterBecame])} {
+	for _, kind := range []inventory.EventType{subjectType(&e), inventory.EventType(e.Parameters[condition.ParameterBecame])} {
 		if kind != "" && (!isIncident(&e) || kind.IsAmong(w.Types)) {
 			alerts = append(alerts, alertOf(kind, cluster, e))
 		}
@@ -109,15 +110,15 @@ func encodeAlertmanager(_ *http.Request, cluster string, w *inventory.Webhook, e
 func alertOf(kind inventory.EventType, cluster string, e inventory.Event) object {
 	alert := object{
 		"labels": object{ // Alertmanager drops empty ones
-			"alertname": kind, "cluster": cluster, "cluster_uid": e.Parameters[ParameterClusterUID], "pool": e.Pool, "node": e.Node,
-			"severity": e.Parameters[ParameterSeverity], "key": e.Parameters[ParameterKey],
+			"alertname": kind, "cluster": cluster, "cluster_uid": e.Parameters[condition.ParameterClusterUID], "pool": e.Pool, "node": e.Node,
+			"severity": e.Parameters[condition.ParameterSeverity], "key": e.Parameters[condition.ParameterKey],
 		},
 		"annotations": object{"summary": e.Message, "description": lineOf(e)}, "startsAt": startOf(e),
 	}
 	switch e.Type {
-	case EventIncidentStarted: // with the default of 5 minutes, a cluster that dies would resolve its alerts
+	case condition.IncidentStarted: // with the default of 5 minutes, a cluster that dies would resolve its alerts
 		alert["endsAt"] = time.Now().Add(24 * time.Hour)
-	case EventIncidentResolved: // the end must be past even if Alertmanager's clock is behind
+	case condition.IncidentResolved: // the end must be past even if Alertmanager's clock is behind
 		alert["endsAt"] = timing.Later(startOf(e), e.Time.Add(-30*time.Second))
 	}
 	return alert
@@ -125,6 +126,6 @@ func alertOf(kind inventory.EventType, cluster string, e inventory.Event) object
 
 // startOf returns when an incident's problem began, or the time of any other event.
 func startOf(e inventory.Event) time.Time {
-	since, _ := time.Parse(time.RFC3339, e.Parameters[ParameterSince])
+	since, _ := time.Parse(time.RFC3339, e.Parameters[condition.ParameterSince])
 	return cmp.Or(since, e.Time)
 }

@@ -14,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/doproxy/doproxy/control"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/webhook"
 )
@@ -122,7 +123,7 @@ func TestFormatsFitLimits(t *testing.T) {
 			run(t, nil, func(t *testing.T, c *cluster) {
 				to := &service{t: t, maxBody: maxBody}
 				defer c.leadService(format, to)()
-				c.announce(webhook.EventIncidentStarted, 0, 30, "POOL has <no> healthy member: clients get errors")
+				c.announce(condition.IncidentStarted, 0, 30, "POOL has <no> healthy member: clients get errors")
 				got := strings.Join(to.take(), "")
 				for i := range 30 {
 					if !strings.Contains(got, fmt.Sprintf("p%02d has", i)) {
@@ -143,9 +144,9 @@ func TestChatsGroupIncidents(t *testing.T) {
 		run(t, nil, func(t *testing.T, c *cluster) {
 			to := &service{t: t}
 			defer c.leadService(format, to)()
-			c.announce(webhook.EventIncidentStarted, 0, 30, "down")
+			c.announce(condition.IncidentStarted, 0, 30, "down")
 			to.expect(want)
-			c.announce(webhook.EventIncidentResolved, 0, 2, "resolved")
+			c.announce(condition.IncidentResolved, 0, 2, "resolved")
 			to.expect("p00, p01: resolved")
 		})
 	}
@@ -156,18 +157,18 @@ func TestGroupResolvesWithLastIncident(t *testing.T) {
 		run(t, nil, func(t *testing.T, c *cluster) {
 			to := &service{t: t}
 			resign := c.leadService(format, to)
-			c.announce(webhook.EventIncidentStarted, 0, 10, "down")
+			c.announce(condition.IncidentStarted, 0, 10, "down")
 			time.Sleep(5 * time.Second)
-			c.announce(webhook.EventIncidentStarted, 10, 30, "down")
+			c.announce(condition.IncidentStarted, 10, 30, "down")
 			to.expect("30 incidents")
-			c.announce(webhook.EventIncidentResolved, 0, 29, "up")
+			c.announce(condition.IncidentResolved, 0, 29, "up")
 			to.expect()
 			resign()
 			defer c.leadService(format, to)()
-			c.announce(webhook.EventIncidentStarted, 0, 1, "down again")
-			c.announce(webhook.EventIncidentResolved, 0, 1, "up")
+			c.announce(condition.IncidentStarted, 0, 1, "down again")
+			c.announce(condition.IncidentResolved, 0, 1, "up")
 			to.expect("outage/pool/p00/", "outage/pool/p00/")
-			c.announce(webhook.EventIncidentResolved, 29, 30, "up")
+			c.announce(condition.IncidentResolved, 29, 30, "up")
 			to.expect(`outage/pool/p00"`)
 		})
 	}
@@ -204,7 +205,7 @@ func TestWarningsJoinTheirPoolsOutage(t *testing.T) {
 	run(t, nil, func(t *testing.T, c *cluster) {
 		to := &service{t: t}
 		defer c.leadService("pagerduty", to)()
-		c.announce(webhook.EventIncidentStarted, 0, 1, "down")
+		c.announce(condition.IncidentStarted, 0, 1, "down")
 		to.expect("outage/pool/p00")
 
 		for id, condition := range map[string]inventory.Condition{
@@ -219,7 +220,7 @@ func TestWarningsJoinTheirPoolsOutage(t *testing.T) {
 			t.Errorf("got %q, want only the token's alert", got)
 		}
 
-		c.announce(webhook.EventIncidentResolved, 0, 1, "up")
+		c.announce(condition.IncidentResolved, 0, 1, "up")
 		to.expect(`"resolve"`, "it crashes") // it has outlasted the outage
 	})
 }
@@ -228,7 +229,7 @@ func TestIncidentFromBeforeTheUpgradeKeepsItsKey(t *testing.T) {
 	run(t, nil, func(t *testing.T, c *cluster) {
 		to := &service{t: t}
 		defer c.leadService("pagerduty", to)()
-		c.announce(webhook.EventIncidentResolved, 0, 1, "up")
+		c.announce(condition.IncidentResolved, 0, 1, "up")
 		to.expect(`"dedup_key":"` + strings.Repeat("c", 63) + `/outage/pool/p00"`)
 	})
 }

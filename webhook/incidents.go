@@ -8,11 +8,15 @@ import (
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/problem"
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/inventory"
 )
+
+// parameterKeys has the keys of a group's incidents, separated by spaces.
+const parameterKeys = "keys"
 
 const (
 	// groupWait is how long an incident waits for others to join its notification.
@@ -24,15 +28,15 @@ const (
 // IncidentEvent returns the event that announces an incident.
 func IncidentEvent(i *inventory.Incident, id string, now time.Time) inventory.Event {
 	c := i.Condition
-	e := inventory.Event{ID: id, Time: now.UTC(), Type: EventIncidentStarted, Pool: c.Pool, Droplet: c.Droplet, Node: c.Node,
+	e := inventory.Event{ID: id, Time: now.UTC(), Type: condition.IncidentStarted, Pool: c.Pool, Droplet: c.Droplet, Node: c.Node,
 		Message: c.Message, Fix: c.Fix, Parameters: map[string]string{}}
 	maps.Copy(e.Parameters, c.Parameters)
-	e.Parameters[ParameterKey] = c.Key
-	e.Parameters[ParameterCondition] = string(c.Type)
-	e.Parameters[ParameterSeverity] = i.Severity
-	e.Parameters[ParameterSince] = c.Since.Format(time.RFC3339)
+	e.Parameters[condition.ParameterKey] = c.Key
+	e.Parameters[condition.ParameterCondition] = string(c.Type)
+	e.Parameters[condition.ParameterSeverity] = i.Severity
+	e.Parameters[condition.ParameterSince] = c.Since.Format(time.RFC3339)
 	if i.Became != "" {
-		e.Parameters[ParameterBecame] = string(i.Became)
+		e.Parameters[condition.ParameterBecame] = string(i.Became)
 	}
 	return e
 }
@@ -43,11 +47,11 @@ func (o *outbox) isGrouping() bool {
 
 // groupIncidents returns one message for the first incident and those like it. A start and a resolution never overtake each other.
 func (o *outbox) groupIncidents(st *inventory.State, waiting []inventory.Event) (m message) {
-	if waiting[0].Type == EventIncidentResolved && !o.format().isChat {
+	if waiting[0].Type == condition.IncidentResolved && !o.format().isChat {
 		return o.resolveAlerts(waiting[0])
 	}
 	if first := waiting[0]; o.joinsOutage(first) {
-		return message{ids: []string{first.ID}, withheld: []string{first.Parameters[ParameterKey]}}
+		return message{ids: []string{first.ID}, withheld: []string{first.Parameters[condition.ParameterKey]}}
 	}
 	var group []inventory.Event
 	for _, e := range waiting {
@@ -64,16 +68,16 @@ func (o *outbox) groupIncidents(st *inventory.State, waiting []inventory.Event) 
 			break
 		}
 		m.events, m.ids = []inventory.Event{merged}, append(m.ids, e.ID)
-		m.announced = append(m.announced, e.Parameters[ParameterKey])
+		m.announced = append(m.announced, e.Parameters[condition.ParameterKey])
 	}
 	if !o.format().isChat {
 		e := &m.events[0]
-		key := e.Parameters[ParameterKey]
-		keys := strings.Fields(cmp.Or(e.Parameters[ParameterKeys], key))
+		key := e.Parameters[condition.ParameterKey]
+		keys := strings.Fields(cmp.Or(e.Parameters[parameterKeys], key))
 		if o.alerts[key] != nil { // the pager would add it to the open alert without notifying
 			key += "/" + m.ids[0]
 		}
-		*e, m.alerts = withParameter(*e, ParameterKey, key), map[string][]string{key: keys}
+		*e, m.alerts = withParameter(*e, condition.ParameterKey, key), map[string][]string{key: keys}
 	}
 	return m
 }
@@ -81,16 +85,16 @@ func (o *outbox) groupIncidents(st *inventory.State, waiting []inventory.Event) 
 // canShareAlert reports whether two incidents are equally severe, and whether either one's resolution would name the same alert.
 func canShareAlert(a, b inventory.Event) bool {
 	isSame := func(name string) bool { return a.Parameters[name] == b.Parameters[name] }
-	return isSame(ParameterSeverity) && isSame(ParameterClusterUID)
+	return isSame(condition.ParameterSeverity) && isSame(condition.ParameterClusterUID)
 }
 
 // resolveAlerts removes an incident from its alerts, and resolves those that have no other.
 func (o *outbox) resolveAlerts(e inventory.Event) message {
-	m, key := message{ids: []string{e.ID}, alerts: map[string][]string{}}, e.Parameters[ParameterKey]
+	m, key := message{ids: []string{e.ID}, alerts: map[string][]string{}}, e.Parameters[condition.ParameterKey]
 	for alert, keys := range lists.ByKey(o.alerts) {
 		if slices.Contains(keys, key) {
 			if m.alerts[alert] = slices.DeleteFunc(slices.Clone(keys), func(k string) bool { return k == key }); len(m.alerts[alert]) == 0 {
-				resolved := withParameter(e, ParameterKey, alert)
+				resolved := withParameter(e, condition.ParameterKey, alert)
 				resolved.ID += fmt.Sprint("-", len(m.events))
 				m.events = append(m.events, resolved)
 			}
@@ -115,9 +119,9 @@ func merge(group []inventory.Event) inventory.Event {
 		if subjects[e.Message] == nil {
 			distinct = append(distinct, e)
 		}
-		keys, subjects[e.Message] = append(keys, e.Parameters[ParameterKey]), append(subjects[e.Message], cmp.Or(e.Pool, e.Node))
+		keys, subjects[e.Message] = append(keys, e.Parameters[condition.ParameterKey]), append(subjects[e.Message], cmp.Or(e.Pool, e.Node))
 	}
-	merged := withParameter(group[0], ParameterKeys, strings.Join(keys, " "))
+	merged := withParameter(group[0], parameterKeys, strings.Join(keys, " "))
 	merged.ID += fmt.Sprint("-", len(group))
 	merged.Message = fmt.Sprintf("%d incidents %s:", len(group), strings.TrimPrefix(string(merged.Type), "incident."))
 	for _, e := range distinct {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/control/controltest"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/inventorytest"
 	"github.com/doproxy/doproxy/webhook"
@@ -249,7 +250,7 @@ func TestDown(t *testing.T) {
 			time.Sleep(time.Hour)
 		}
 		report := c.Report()
-		if len(report.Conditions) != 1 || report.Conditions[0].Type != webhook.EventFailing || report.Conditions[0].Fix == "" {
+		if len(report.Conditions) != 1 || report.Conditions[0].Type != condition.WebhookFailing || report.Conditions[0].Fix == "" {
 			t.Errorf("the conditions are %+v", report.Conditions)
 		}
 		if _, requests := ops.got(); requests > hours*13 {
@@ -346,7 +347,7 @@ func TestOneEventFails(t *testing.T) {
 		time.Sleep(time.Minute)
 		want(t, c.await(t, c.receivers["ops"], 5), numbers(1, 6))
 		isDropped := func(e inventory.Event) bool {
-			return e.Type == webhook.EventDropped && e.Parameters[webhook.ParameterCount] == "1"
+			return e.Type == condition.WebhookDropped && e.Parameters[condition.ParameterCount] == "1"
 		}
 		if !slices.ContainsFunc(c.State().Events, isDropped) {
 			t.Errorf("nothing says that one was given up: %v", c.State().Events)

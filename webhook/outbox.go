@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/control"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -120,7 +121,7 @@ func (o *outbox) needsReload() bool { return o.isChat() && !o.isWhole && !o.isJu
 
 // isWaiting reports whether a pending event still has to be sent. An open alert is resolved even if the filter has changed since.
 func (o *outbox) isWaiting(e inventory.Event) bool {
-	endsOpenAlert := e.Type == EventIncidentResolved && o.hasAlertFor(e.Parameters[ParameterKey])
+	endsOpenAlert := e.Type == condition.IncidentResolved && o.hasAlertFor(e.Parameters[condition.ParameterKey])
 	return !o.delivered[e.ID] && (endsOpenAlert || Wants(&o.webhook, &e))
 }
 
@@ -174,7 +175,7 @@ func (o *outbox) nextMessage(st *inventory.State) message {
 	switch isSuspect := o.failures >= failuresToReport && o.mayBlameEvent(); {
 	case isSuspect && o.failures%2 == 1 && !o.isAtFault:
 		i := 1 + slices.IndexFunc(o.pending[1:], func(e inventory.Event) bool {
-			return o.isWaiting(e) && (!isIncident(&e) || e.Parameters[ParameterKey] != o.pending[0].Parameters[ParameterKey])
+			return o.isWaiting(e) && (!isIncident(&e) || e.Parameters[condition.ParameterKey] != o.pending[0].Parameters[condition.ParameterKey])
 		})
 		waiting = o.pending[i : i+1]
 	case !isSuspect && o.isChat(), o.isGrouping() && !o.isAtFault:
@@ -239,7 +240,7 @@ func (o *outbox) pauseLimit() time.Duration {
 // followTests ends the pause once for each test that the receiver has accepted. It counts as failing until it accepts an event too.
 func (o *outbox) followTests(st *inventory.State) {
 	for _, e := range slices.Backward(st.Events) {
-		if e.Type != EventTest || e.Parameters[ParameterWebhook] != o.webhook.Name {
+		if e.Type != condition.WebhookTest || e.Parameters[condition.ParameterWebhook] != o.webhook.Name {
 			continue
 		}
 		if e.ID != o.lastTest {
@@ -263,7 +264,7 @@ func (o *outbox) condition() inventory.Condition {
 		message += fmt.Sprintf("; dropped events: %d", o.dropped)
 	}
 	return inventory.Condition{
-		Key: "webhook " + name, Type: EventFailing, Message: message, Parameters: map[string]string{ParameterWebhook: name},
+		Key: "webhook " + name, Type: condition.WebhookFailing, Message: message, Parameters: map[string]string{condition.ParameterWebhook: name},
 		Fix: fmt.Sprintf("`doproxy webhook test %s` shows the response: fix the receiver, "+
 			"or change notifications.webhooks with `doproxy apply`", name),
 	}
@@ -273,7 +274,7 @@ func (o *outbox) condition() inventory.Condition {
 func droppedEvent(p *inventory.WebhookProgress) inventory.Event {
 	count := strconv.Itoa(p.Dropped)
 	return inventory.Event{
-		Type: EventDropped, Parameters: map[string]string{ParameterWebhook: p.Name, ParameterCount: count},
+		Type: condition.WebhookDropped, Parameters: map[string]string{condition.ParameterWebhook: p.Name, condition.ParameterCount: count},
 		Message: fmt.Sprintf("webhook %s accepts events again; %s were dropped because they were older than %s or the receiver accepted "+
 			"only other events",
 			p.Name, count, maxAge),

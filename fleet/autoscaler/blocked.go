@@ -9,18 +9,6 @@ import (
 	"github.com/doproxy/doproxy/inventory/scalein"
 )
 
-// The values of ScalingDecision.Blocked, which package autoscale describes.
-const (
-	BlockedMissingSample = autoscale.BlockedMissingSample
-	BlockedMissingMetric = autoscale.BlockedMissingMetric
-	BlockedNoRequests    = autoscale.BlockedNoRequests
-	BlockedNewLeader     = autoscale.BlockedNewLeader
-	BlockedPaused        = autoscale.BlockedPaused
-	BlockedHeld          = autoscale.BlockedHeld
-	BlockedRestored      = autoscale.BlockedRestored
-	BlockedMode          = autoscale.BlockedMode
-)
-
 // blocked returns why nothing may be removed from a pool now; empty if something may be. Every other reason
 // belongs here: a rollout, say, or droplets that are being replaced.
 func (p *pool) blocked(v control.View, record *inventory.Pool, isHeld bool) string {
@@ -31,13 +19,13 @@ func (p *pool) blocked(v control.View, record *inventory.Pool, isHeld bool) stri
 	}
 	switch {
 	case v.State.Pause != nil || record.Paused != nil:
-		return BlockedPaused
+		return autoscale.BlockedPaused
 	case isHeld:
-		return BlockedHeld
+		return autoscale.BlockedHeld
 	case !record.RestoredAt.IsZero():
-		return BlockedRestored
+		return autoscale.BlockedRestored
 	case record.Autoscaling.Mode == inventory.AutoscalingOutOnly:
-		return BlockedMode
+		return autoscale.BlockedMode
 	}
 	return ""
 }
@@ -46,13 +34,13 @@ func (p *pool) blocked(v control.View, record *inventory.Pool, isHeld bool) stri
 func (p *pool) blockedByLoad(v control.View, record *inventory.Pool) string {
 	switch {
 	case len(p.measurement.missing) > 0:
-		return BlockedMissingSample
+		return autoscale.BlockedMissingSample
 	case p.measurement.failedMetric() != nil:
-		return BlockedMissingMetric
+		return autoscale.BlockedMissingMetric
 	case p.measurement.isQuiet:
-		return BlockedNoRequests
+		return autoscale.BlockedNoRequests
 	case v.Now.Sub(v.Began) < time.Duration(policyOf(record).StabilizationWindow):
-		return BlockedNewLeader
+		return autoscale.BlockedNewLeader
 	}
 	return ""
 }

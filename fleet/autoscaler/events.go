@@ -12,20 +12,6 @@ import (
 	"github.com/doproxy/doproxy/inventory/schema"
 )
 
-// These are the types of the events and conditions of the autoscaler. docs/events.md describes them.
-const (
-	EventPoolAutoscaled = condition.PoolAutoscaled
-	EventLimited        = condition.AutoscalerLimited
-	EventMissingSample  = condition.AutoscalerMissingSample
-	EventMissingMetric  = condition.AutoscalerMissingMetric
-	EventSlow           = condition.AutoscalerSlow
-	EventFailing        = condition.AutoscalerFailing
-	EventNoRequests     = condition.AutoscalerNoRequests
-)
-
-// EventParameters has the names of the parameters of each type that has some.
-var EventParameters = condition.ParametersOf("autoscaler", string(EventPoolAutoscaled))
-
 // scaledEvent is the event of a pool whose size a decision changes.
 func scaledEvent(pool *inventory.Pool, d *inventory.ScalingDecision) inventory.Event {
 	message := fmt.Sprintf("%d → %d: %s", d.Size, d.Desired, explain(pool, d))
@@ -33,7 +19,7 @@ func scaledEvent(pool *inventory.Pool, d *inventory.ScalingDecision) inventory.E
 		message += fmt.Sprintf("; the next droplet uses variant %s, %s", d.Next.Variant, d.Next.Reason)
 	}
 	return inventory.Event{
-		Type: EventPoolAutoscaled, Pool: pool.Name, Message: message,
+		Type: condition.PoolAutoscaled, Pool: pool.Name, Message: message,
 		Parameters: map[string]string{
 			"from": strconv.Itoa(d.Size), "to": strconv.Itoa(d.Desired), "wanted": strconv.Itoa(d.Wanted), "reason": d.Reason,
 			"limited_by": d.LimitedBy,

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/doproxy/doproxy/fleet/autoscale"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -30,10 +32,10 @@ func TestQueryCounts(t *testing.T) {
 		high := c.pool().Desired
 		c.forgetMetrics()
 		time.Sleep(20 * time.Minute)
-		if last := c.last(); c.pool().Desired != high || last.Blocked != BlockedMissingMetric || last.Load < 12 {
+		if last := c.last(); c.pool().Desired != high || last.Blocked != autoscale.BlockedMissingMetric || last.Load < 12 {
 			t.Errorf("%d droplets: %+v", c.pool().Desired, last)
 		}
-		if got := c.condition(EventMissingMetric); !strings.Contains(got, "prometheus") {
+		if got := c.condition(condition.AutoscalerMissingMetric); !strings.Contains(got, "prometheus") {
 			t.Errorf("the condition is %q", got)
 		}
 		c.setMetric(inventory.MetricPrometheus, 42)

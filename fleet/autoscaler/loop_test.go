@@ -18,6 +18,7 @@ import (
 	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/control/controltest"
 	"github.com/doproxy/doproxy/fleet/autoscale"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -182,7 +183,7 @@ func TestPoolFollowsItsLoad(t *testing.T) {
 		if p := c.pool(); p.Desired < 17 || p.Desired > 24 || p.DesiredBy != inventory.DesiredByAutoscaler || p.DesiredAt.IsZero() {
 			t.Errorf("after the step: desired %d by %s at %s", p.Desired, p.DesiredBy, p.DesiredAt)
 		}
-		first := c.Events(EventPoolAutoscaled)[0]
+		first := c.Events(condition.PoolAutoscaled)[0]
 		if !strings.Contains(first.Message, "requests/s ÷ (100 × 0.78)") || first.Parameters["from"] != "6" {
 			t.Errorf("%+v", first)
 		}
@@ -240,15 +241,15 @@ func TestNodeStopsSampling(t *testing.T) {
 		})
 		time.Sleep(20 * time.Minute)
 		last := c.last()
-		if c.pool().Desired != 6 || last.Blocked != BlockedMissingSample || last.Load < 2.1 || last.Loads[0].Error == "" {
+		if c.pool().Desired != 6 || last.Blocked != autoscale.BlockedMissingSample || last.Load < 2.1 || last.Loads[0].Error == "" {
 			t.Errorf("%d droplets: %+v", c.pool().Desired, last)
 		}
-		if got := c.condition(EventMissingSample); !strings.Contains(got, "lb-2") {
+		if got := c.condition(condition.AutoscalerMissingSample); !strings.Contains(got, "lb-2") {
 			t.Errorf("the condition is %q", got)
 		}
 		c.update(func(nodes map[string]*balancer) { nodes["lb-2"].isStuck, nodes["lb-2"].perSecond = false, 10 })
 		c.Until(10*time.Minute, "fewer droplets", func() bool { return c.pool().Desired == 2 })
-		c.Until(time.Minute, "the condition gone", func() bool { return c.condition(EventMissingSample) == "" })
+		c.Until(time.Minute, "the condition gone", func() bool { return c.condition(condition.AutoscalerMissingSample) == "" })
 	})
 }
 
@@ -266,7 +267,7 @@ func TestNodeGoesSilent(t *testing.T) {
 		if changes := c.State().Autoscalers.Get("web").Changes; len(changes) > 0 {
 			t.Errorf("%+v", changes)
 		}
-		if got := c.condition(EventMissingSample); !strings.Contains(got, "lb-2 is unresponsive") {
+		if got := c.condition(condition.AutoscalerMissingSample); !strings.Contains(got, "lb-2 is unresponsive") {
 			t.Errorf("the condition is %q", got)
 		}
 		c.Delete(c.Keys.Member("lb-2")) // an operator says that it is gone for good
@@ -313,7 +314,7 @@ func TestNewLeader(t *testing.T) {
 		began := time.Now()
 		defer c.Lead("lb-2", c.Store.Connect(), c.controller)()
 		c.Until(10*time.Second, "a decision", func() bool { return c.last().Time.After(began) })
-		if last := c.last(); last.Blocked != BlockedNewLeader || last.Desired < high {
+		if last := c.last(); last.Blocked != autoscale.BlockedNewLeader || last.Desired < high {
 			t.Errorf("%d droplets before, and then %+v", high, last)
 		}
 		c.setLoad(100)
@@ -364,12 +365,12 @@ func TestIdleBesideABusyPool(t *testing.T) {
 		setClients(false)
 		c.setLoad(0)
 		time.Sleep(time.Hour)
-		if n := c.pool().Desired; n != 6 || c.condition(EventNoRequests) == "" {
+		if n := c.pool().Desired; n != 6 || c.condition(condition.AutoscalerNoRequests) == "" {
 			t.Errorf("%d droplets while no pool gets a request", n)
 		}
 		setClients(true)
 		c.Until(5*time.Minute, "no droplet", func() bool { return c.pool().Desired == 0 })
-		c.Until(time.Minute, "the condition gone", func() bool { return c.condition(EventNoRequests) == "" })
+		c.Until(time.Minute, "the condition gone", func() bool { return c.condition(condition.AutoscalerNoRequests) == "" })
 	})
 }
 
@@ -381,7 +382,7 @@ func TestOverrideEnds(t *testing.T) {
 			p.Overrides = []inventory.SizeOverride{{Source: "alert/7", Size: 12, Until: time.Now().Add(20 * time.Minute)}}
 		})
 		c.Until(10*time.Second, "as many as the override asks for", func() bool { return c.pool().Desired == 12 })
-		if got := c.Events(EventPoolAutoscaled)[0].Message; !strings.Contains(got, "alert/7 requires 12 until") {
+		if got := c.Events(condition.PoolAutoscaled)[0].Message; !strings.Contains(got, "alert/7 requires 12 until") {
 			t.Error(got)
 		}
 		time.Sleep(19 * time.Minute)
@@ -412,8 +413,8 @@ func TestScheduleAlone(t *testing.T) {
 			t.Errorf("%d droplets before the schedule ends", n)
 		}
 		c.Until(2*time.Minute, "as many as before", func() bool { return c.pool().Desired == 6 })
-		if p := c.pool(); p.UnboundedSize != nil || c.condition(EventMissingSample) != "" {
-			t.Errorf("%+v, %q", p, c.condition(EventMissingSample))
+		if p := c.pool(); p.UnboundedSize != nil || c.condition(condition.AutoscalerMissingSample) != "" {
+			t.Errorf("%+v, %q", p, c.condition(condition.AutoscalerMissingSample))
 		}
 	})
 }
@@ -443,9 +444,9 @@ func TestFailingRequests(t *testing.T) {
 		defer c.Lead("lb-1", c.Store.Connect(), c.controller)()
 		time.Sleep(10 * time.Minute)
 		c.update(func(nodes map[string]*balancer) { nodes["lb-1"].failing = 0.5 })
-		c.Until(3*time.Minute, "reported", func() bool { return strings.Contains(c.condition(EventFailing), "25 %") })
+		c.Until(3*time.Minute, "reported", func() bool { return strings.Contains(c.condition(condition.AutoscalerFailing), "25 %") })
 		c.update(func(nodes map[string]*balancer) { nodes["lb-1"].failing = 0 })
-		c.Until(3*time.Minute, "over", func() bool { return c.condition(EventFailing) == "" })
+		c.Until(3*time.Minute, "over", func() bool { return c.condition(condition.AutoscalerFailing) == "" })
 		if n := c.pool().Desired; n != 6 {
 			t.Errorf("%d droplets", n)
 		}
@@ -465,7 +466,7 @@ func TestLimitIsReported(t *testing.T) {
 		defer c.Lead("lb-1", c.Store.Connect(), c.controller)()
 		c.Until(10*time.Second, "as many as the limit allows", func() bool { return c.pool().Desired == 16 })
 		c.Until(time.Minute, "the limit in the report", func() bool {
-			return strings.Contains(c.condition(EventLimited), "limited to 16: cost_hourly")
+			return strings.Contains(c.condition(condition.AutoscalerLimited), "limited to 16: cost_hourly")
 		})
 	})
 }
@@ -477,7 +478,7 @@ func TestScheduleBeyondMaxIsExplained(t *testing.T) {
 		c.setLoad(420)
 		defer c.Lead("lb-1", c.Store.Connect(), c.controller)()
 		c.Until(time.Minute, "as many as may be", func() bool { return c.pool().Desired == 50 })
-		if got := c.Events(EventPoolAutoscaled)[0].Message; got != "6 → 50: a schedule requires 80, limited by max" {
+		if got := c.Events(condition.PoolAutoscaled)[0].Message; got != "6 → 50: a schedule requires 80, limited by max" {
 			t.Error(got)
 		}
 	})

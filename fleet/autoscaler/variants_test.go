@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/fleet/autoscale"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -53,7 +54,7 @@ func TestPoolWithVariantsFollowsItsLoad(t *testing.T) {
 		if n := c.pool().Desired; n > 13 {
 			t.Errorf("%d droplets, of which the last have four vCPUs", n)
 		}
-		message := c.Events(EventPoolAutoscaled)[0].Message
+		message := c.Events(condition.PoolAutoscaled)[0].Message
 		for _, part := range []string{"requests/s ÷ (100 × 0.78)", "vCPUs, and the pool has 12", "the next droplet uses variant large, by priority"} {
 			if !strings.Contains(message, part) {
 				t.Errorf("%q lacks %q", message, part)
@@ -90,7 +91,9 @@ func TestCostOfVariantsLimits(t *testing.T) {
 		c.setLoad(4000)
 		defer c.Lead("lb-1", c.Store.Connect(), c.controller)()
 		c.Until(time.Minute, "two large ones and a small one more", func() bool { return c.pool().Desired == 9 })
-		c.Until(time.Minute, "the limit", func() bool { return strings.Contains(c.condition(EventLimited), "limited to 9: cost_hourly") })
+		c.Until(time.Minute, "the limit", func() bool {
+			return strings.Contains(c.condition(condition.AutoscalerLimited), "limited to 9: cost_hourly")
+		})
 	})
 }
 

@@ -27,7 +27,7 @@ func (a *answer) conditions(s *inventory.State, p *inventory.Pool) []inventory.C
 		if isOfVariant {
 			what = "DigitalOcean will reject new droplets of a variant"
 		}
-		c := newCondition(EventTemplateUnusable, p, f.Field, fmt.Sprintf("%s: %s: %s", what, f.Field, f.Message))
+		c := newCondition(condition.TemplateUnusable, p, f.Field, fmt.Sprintf("%s: %s: %s", what, f.Field, f.Message))
 		if !f.Temporary {
 			c.Fix = "change " + f.Field + " with `doproxy apply`"
 		}
@@ -39,7 +39,7 @@ func (a *answer) conditions(s *inventory.State, p *inventory.Pool) []inventory.C
 func newCondition(kind inventory.EventType, p *inventory.Pool, field, message string) inventory.Condition {
 	return inventory.Condition{
 		Key: strings.Join([]string{string(kind), p.Name, field}, " "), Type: kind, Pool: p.Name,
-		Message: "pool " + p.Name + ": " + message, Parameters: map[string]string{ParameterField: field},
+		Message: "pool " + p.Name + ": " + message, Parameters: map[string]string{condition.ParameterField: field},
 	}
 }
 
@@ -81,7 +81,7 @@ func (a *answer) separated(s *inventory.State, p *inventory.Pool) (all []invento
 				message = fmt.Sprintf("%s, and %d more", message, n)
 			}
 		}
-		c := newCondition(EventTemplateUnreachable, p, p.Template.FieldOf(i, "template.vpc"), message)
+		c := newCondition(condition.TemplateUnreachable, p, p.Template.FieldOf(i, "template.vpc"), message)
 		c.Fix = fmt.Sprintf("set template.vpc to %s with `doproxy apply`, or to %s if the two VPCs are peered. After a new peering, %s",
 			near[0].ID, next.ID, conflict.RoutesFix)
 		all = append(all, c)

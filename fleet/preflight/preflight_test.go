@@ -80,7 +80,7 @@ func TestDeletedImage(t *testing.T) {
 		conditions := func() string {
 			var all []string
 			for _, condition := range c.Report().Conditions {
-				inventorytest.CheckParameters(t, condition.Type, condition.Parameters, EventParameters)
+				inventorytest.CheckParameters(t, condition.Type, condition.Parameters)
 				all = append(all, string(condition.Type)+" "+condition.Message)
 			}
 			return strings.Join(all, "\n")

@@ -13,7 +13,6 @@ import (
 
 	"github.com/doproxy/doproxy/cloud/digitalocean"
 	"github.com/doproxy/doproxy/cloud/dosim"
-	"github.com/doproxy/doproxy/fleet"
 	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/test/agenttest"
@@ -89,7 +88,7 @@ func TestScaleInInBulk(t *testing.T) {
 					}
 				}
 				slices.Sort(found)
-				if want := []string{string(fleet.EventBatchFailed), string(condition.TokenMissingScopes)}; !slices.Equal(found, want) {
+				if want := []string{string(condition.BatchFailed), string(condition.TokenMissingScopes)}; !slices.Equal(found, want) {
 					return fmt.Errorf("the conditions %q name it, want %q", found, want)
 				}
 				return nil

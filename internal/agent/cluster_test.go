@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
-	"github.com/doproxy/doproxy/node"
 	"github.com/doproxy/doproxy/test/agenttest"
 )
 
@@ -94,7 +94,7 @@ func TestWipedRecords(t *testing.T) {
 		c.AwaitServing("web", 4)
 		before, clients := c.Droplets("web"), c.StartClients("web")
 
-		isHeld := func(c inventory.Condition) bool { return c.Type == node.EventServersHeld }
+		isHeld := func(c inventory.Condition) bool { return c.Type == condition.NodeHeld }
 		c.DeleteRecords("droplets/")
 		c.Await("the nodes hold their servers", func() error {
 			if !slices.ContainsFunc(c.Conditions(), isHeld) {

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
-	"github.com/doproxy/doproxy/fleet"
 	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/test/agenttest"
 )
@@ -133,7 +133,7 @@ func TestReleaseDiesLate(t *testing.T) {
 				if more := c.pool().NextOrdinal - bought; len(isKilled) > test.most || more > 0 {
 					t.Errorf("%d droplets of the release served, and %d were created after it failed", len(isKilled), more)
 				}
-				if c.hasCondition(fleet.EventRolloutFailed) != test.isPaused || (c.pool().Template.Image == nextImage) != test.isPaused {
+				if c.hasCondition(condition.RolloutFailed) != test.isPaused || (c.pool().Template.Image == nextImage) != test.isPaused {
 					t.Errorf("image %s, conditions %+v", c.pool().Template.Image, c.Conditions())
 				}
 				if test.isPaused { // the cause is gone
@@ -174,7 +174,7 @@ func TestReleaseDiesAfterRollout(t *testing.T) {
 		before := c.pool().NextOrdinal
 		c.Doproxy("scale", "web=4", "--no-wait")
 		time.Sleep(20 * time.Minute)
-		if created := c.pool().NextOrdinal - before; created > 4 || !c.hasCondition(fleet.EventHealingHeld) {
+		if created := c.pool().NextOrdinal - before; created > 4 || !c.hasCondition(condition.HealingHeld) {
 			t.Errorf("%d droplets were created; conditions %+v", created, c.Conditions())
 		}
 		c.Doproxy("rollout", "undo", "web")
@@ -389,7 +389,7 @@ func TestReleaseWithRejectedDelete(t *testing.T) {
 					t.Errorf("apply: exit code %d\n%s%s", exit, out, errs)
 				}
 				awaitImages(c.Cluster, nextImage, 3)
-				if out, _, _ := c.Try("status"); !c.hasCondition(fleet.EventDropletRefused) || !strings.Contains(out, "the droplet is locked") {
+				if out, _, _ := c.Try("status"); !c.hasCondition(condition.DropletRefused) || !strings.Contains(out, "the droplet is locked") {
 					t.Errorf("status: %s", out)
 				}
 				c.check(c.Cloud.ClearFaults(c.Context()))

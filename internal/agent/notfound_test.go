@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
-	"github.com/doproxy/doproxy/ingress"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/test/agenttest"
 )
@@ -70,7 +70,7 @@ func TestNewEntryPointIsNotFound(t *testing.T) {
 		if holder := c.Holder(); records() != 2 || holder == nil || holder == former {
 			t.Errorf("%d records, want 2; a node holds the address: %v", records(), holder != nil)
 		}
-		wrong := []inventory.EventType{ingress.EventMissing, ingress.EventRefused, ingress.EventDNSRepaired, ingress.EventDNSForeign}
+		wrong := []inventory.EventType{condition.IngressMissing, condition.IngressRefused, condition.DNSRepaired, condition.DNSForeign}
 		for _, e := range c.State().Events {
 			if slices.Contains(wrong, e.Type) {
 				t.Errorf("%s: %s", e.Type, e.Message)

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/doproxy/doproxy/fleet"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/test/agenttest"
 )
@@ -41,7 +41,7 @@ func TestSilentNodeIsNamed(t *testing.T) {
 
 		fix := "`doproxy node delete " + away.Name + "`"
 		waits := func() bool {
-			return slices.ContainsFunc(c.Conditions(), func(c inventory.Condition) bool { return c.Type == fleet.EventDrainWaiting })
+			return slices.ContainsFunc(c.Conditions(), func(c inventory.Condition) bool { return c.Type == condition.DrainWaiting })
 		}
 		for _, command := range [][]string{
 			{"apply", "-f", sizeFile(t, "s-1vcpu-2gb"), "--timeout", "2m"},

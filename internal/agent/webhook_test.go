@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/test/agenttest"
-	"github.com/doproxy/doproxy/webhook"
 )
 
 const webhooksFile = `
@@ -83,7 +83,7 @@ func TestWebhook(t *testing.T) {
 		c.Doproxy("resume")
 		c.Await("a condition", func() error {
 			for _, condition := range c.Conditions() {
-				if condition.Type == webhook.EventFailing && condition.Parameters[webhook.ParameterWebhook] == "ops" {
+				if condition.Type == condition.WebhookFailing && condition.Parameters[condition.ParameterWebhook] == "ops" {
 					return nil
 				}
 			}

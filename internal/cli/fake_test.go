@@ -24,10 +24,10 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/fleet"
 	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -436,14 +436,14 @@ func (f *fake) ImportDroplets(_ context.Context, req *doproxyv1.ImportDropletsRe
 		case req.GetValidateOnly():
 		case id == 404:
 			f.events = append(f.events, &doproxyv1.Event{
-				Id: "404", Type: string(fleet.EventImportRefused), Pool: "pools/web", Message: "a text that nothing reads",
-				Parameters: map[string]string{fleet.ParameterDropletID: "404", fleet.ParameterReason: "DigitalOcean knows no such droplet", fleet.ParameterMissing: "true"},
+				Id: "404", Type: string(condition.ImportRefused), Pool: "pools/web", Message: "a text that nothing reads",
+				Parameters: map[string]string{condition.ParameterDropletID: "404", condition.ParameterReason: "DigitalOcean knows no such droplet", condition.ParameterMissing: "true"},
 			})
 		case id == 42 && !req.GetUntagged():
 			f.events = append(f.events, &doproxyv1.Event{
-				Id: fmt.Sprintf("42%d", len(f.events)), Type: string(fleet.EventImportUnconfirmed), Pool: "pools/web", Message: "a text that nothing reads",
-				Parameters: map[string]string{fleet.ParameterDropletID: "42",
-					fleet.ParameterReason: "db-1, image debian-12-x64, created 2026-02-01 10:00 UTC, does not have the tag doproxy-pool:web"},
+				Id: fmt.Sprintf("42%d", len(f.events)), Type: string(condition.ImportUnconfirmed), Pool: "pools/web", Message: "a text that nothing reads",
+				Parameters: map[string]string{condition.ParameterDropletID: "42",
+					condition.ParameterReason: "db-1, image debian-12-x64, created 2026-02-01 10:00 UTC, does not have the tag doproxy-pool:web"},
 			})
 		case id == 42:
 			d := f.newDroplet(f.pools[0])

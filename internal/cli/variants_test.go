@@ -11,9 +11,9 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/fleet"
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/render"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/ui/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -122,8 +122,8 @@ func TestScaleWhileARebalanceWaits(t *testing.T) {
 	pool.RebalanceTime = timestamppb.New(epoch)
 	pool.Desired = new(int32(1))
 	pool.Conditions = []*doproxyv1.Condition{
-		{Type: string(fleet.EventRebalanceWaiting), Message: "it waits"}, {Type: string(fleet.EventRegionBack), Message: "fra1 is back"},
-		{Type: string(fleet.EventLimitMax), Message: "the pool is full"},
+		{Type: string(condition.RebalanceWaiting), Message: "it waits"}, {Type: string(condition.RegionBack), Message: "fra1 is back"},
+		{Type: string(condition.LimitMax), Message: "the pool is full"},
 	}
 	got := b.run("scale", "web=1", "--timeout", "10s")
 	if got.exit != 0 || !strings.Contains(got.out, "Success: web has 1 droplet") {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -14,10 +15,11 @@ var command = regexp.MustCompile("`|\\bdoproxy(-[a-z-]+)? [a-z-]")
 
 // CheckParameters fails the test if an event or a condition has other parameters than the
 // documentation of its type lists.
-func CheckParameters(t testing.TB, kind inventory.EventType, parameters map[string]string, documented map[inventory.EventType][]string) {
+func CheckParameters(t testing.TB, kind inventory.EventType, parameters map[string]string) {
 	t.Helper()
-	if names := slices.Sorted(maps.Keys(parameters)); !slices.Equal(names, documented[kind]) {
-		t.Errorf("%s has the parameters %q, and EventParameters lists %q", kind, names, documented[kind])
+	documented := condition.Of(kind).Parameters
+	if names := slices.Sorted(maps.Keys(parameters)); !slices.Equal(names, documented) {
+		t.Errorf("%s has the parameters %q, and the catalog lists %q", kind, names, documented)
 	}
 }
 

@@ -5,19 +5,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/inventory"
 )
-
-// Types of events and conditions of the audit trail itself. docs/events.md describes each.
-const (
-	EventTrailCut     = condition.AuditCut
-	EventTrailFailing = condition.AuditFailing
-)
-
-// EventParameters are the parameters of each type.
-var EventParameters = condition.ParametersOf("audit")
 
 // eventOf returns an entry as an event. The file has more.
 func eventOf(e Entry) inventory.Event {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -61,7 +62,7 @@ func (s *status) setFailure(err error) {
 		s.metrics.failing.Set(0)
 	case err != nil && s.failure == nil:
 		s.failure = &inventory.Condition{
-			Key: string(EventTrailFailing), Type: EventTrailFailing, Node: s.node, Since: timing.StampNow(),
+			Key: string(condition.AuditFailing), Type: condition.AuditFailing, Node: s.node, Since: timing.StampNow(),
 			Message: "the audit log cannot be written; recent entries are buffered in memory: " + err.Error(),
 			Fix:     "free disk space on the node, or check why the disk is not writable",
 		}
@@ -77,7 +78,7 @@ func (s *status) setCut(message string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.cut = &inventory.Condition{
-		Key: string(EventTrailCut), Type: EventTrailCut, Node: s.node, Since: timing.StampNow(), Message: message, Fix: cutFix,
+		Key: string(condition.AuditCut), Type: condition.AuditCut, Node: s.node, Since: timing.StampNow(), Message: message, Fix: cutFix,
 	}
 	s.reportAll()
 }
@@ -110,6 +111,6 @@ func (s *status) reportAll() {
 // cut reports that somebody has meddled with the files.
 func (t *Trail) cut(message string) {
 	t.o.Logger.Error("the audit log is incomplete", "reason", message)
-	t.o.Journal.Record(inventory.Event{Type: EventTrailCut, Node: t.o.Node, Message: message, Fix: cutFix})
+	t.o.Journal.Record(inventory.Event{Type: condition.AuditCut, Node: t.o.Node, Message: message, Fix: cutFix})
 	t.status.setCut(message)
 }

@@ -20,6 +20,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/inventorytest"
 	"github.com/doproxy/doproxy/server/audit"
@@ -220,7 +221,7 @@ func TestTampering(t *testing.T) {
 			if r := n.verify(n.head()); r.Problem == nil {
 				t.Error("nothing is wrong any more after the agent ran")
 			}
-			if !test.alone && !slices.Contains(n.journal.types(), audit.EventTrailCut) {
+			if !test.alone && !slices.Contains(n.journal.types(), condition.AuditCut) {
 				t.Errorf("no event says so: %v", n.journal.types())
 			}
 		})
@@ -262,7 +263,7 @@ func TestReplacedMachine(t *testing.T) {
 			}
 			n.options.IsNewMember, n.options.Droplet = test.joins, test.droplet
 			n.record(3)
-			if isCut := slices.Contains(n.journal.types(), audit.EventTrailCut); isCut == test.isOther {
+			if isCut := slices.Contains(n.journal.types(), condition.AuditCut); isCut == test.isOther {
 				t.Errorf("the trail is said to be cut: %t", isCut)
 			}
 			if test.isOther {
@@ -297,8 +298,8 @@ func TestSuccessorRestartsWithoutEntries(t *testing.T) {
 			replace(n)
 
 			n.record(0)
-			if got := n.journal.types(); slices.Contains(got, audit.EventTrailCut) {
-				t.Fatalf("after a restart, got the events %v, want no %s", got, audit.EventTrailCut)
+			if got := n.journal.types(); slices.Contains(got, condition.AuditCut) {
+				t.Fatalf("after a restart, got the events %v, want no %s", got, condition.AuditCut)
 			}
 			if kv, err := inventory.Get(t.Context(), n.options.Store, keys.AuditHead("lb-1")); err != nil || kv.Mod != 0 {
 				t.Errorf("got the record %s and the error %v, want neither", kv.Value, err)
@@ -308,8 +309,8 @@ func TestSuccessorRestartsWithoutEntries(t *testing.T) {
 
 			n.write("")
 			n.record(0)
-			if got := n.journal.types(); !slices.Contains(got, audit.EventTrailCut) {
-				t.Errorf("after a truncation, got the events %v, want %s", got, audit.EventTrailCut)
+			if got := n.journal.types(); !slices.Contains(got, condition.AuditCut) {
+				t.Errorf("after a truncation, got the events %v, want %s", got, condition.AuditCut)
 			}
 		})
 	}
@@ -326,8 +327,8 @@ func TestMovedDiskIsTruncated(t *testing.T) {
 
 	n.write("")
 	n.record(0)
-	if got := n.journal.types(); !slices.Contains(got, audit.EventTrailCut) {
-		t.Errorf("got the events %v, want %s", got, audit.EventTrailCut)
+	if got := n.journal.types(); !slices.Contains(got, condition.AuditCut) {
+		t.Errorf("got the events %v, want %s", got, condition.AuditCut)
 	}
 }
 
@@ -371,7 +372,7 @@ func TestTamperingWhileTheAgentRuns(t *testing.T) {
 			if r := n.verify(nil); r.Problem == nil || r.Last != 10 {
 				t.Errorf("the last entry is %d: %v", r.Last, r.Problem)
 			}
-			if len(n.conditions) != 1 || n.conditions[0].Type != audit.EventTrailCut {
+			if len(n.conditions) != 1 || n.conditions[0].Type != condition.AuditCut {
 				t.Errorf("conditions %v", n.conditions)
 			}
 		})
@@ -459,7 +460,7 @@ func TestFullDisk(t *testing.T) {
 			}
 		}
 		n.mu.Lock()
-		if len(n.conditions) != 1 || n.conditions[0].Type != audit.EventTrailFailing {
+		if len(n.conditions) != 1 || n.conditions[0].Type != condition.AuditFailing {
 			t.Errorf("conditions %v", n.conditions)
 		}
 		n.mu.Unlock()

@@ -20,9 +20,9 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
-	"github.com/doproxy/doproxy/certificates"
 	"github.com/doproxy/doproxy/certificates/certificatestest"
 	"github.com/doproxy/doproxy/cloud/dosim"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/testutil/rerun"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -187,8 +187,8 @@ func TestHTTPSByItself(t *testing.T) {
 	s.shows(0, "the name without a certificate is reported, and no other", func(status *pb.GetStatusResponse) error {
 		var hosts []string
 		for _, c := range status.GetConditions() {
-			if c.GetType() == string(certificates.EventSelfSigned) && c.GetFix() != "" {
-				hosts = append(hosts, c.GetParameters()[certificates.ParameterHost])
+			if c.GetType() == string(condition.HTTPSSelfSigned) && c.GetFix() != "" {
+				hosts = append(hosts, c.GetParameters()[condition.ParameterHost])
 			}
 		}
 		if !slices.Equal(hosts, []string{rejected}) {

@@ -12,9 +12,9 @@ import (
 
 	"github.com/digitalocean/godo"
 
-	"github.com/doproxy/doproxy/certificates"
 	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/internal/keyring/pki"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/hostcert"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/test/agenttest"
@@ -152,7 +152,7 @@ func (s step) checkAnnounced(t *testing.T, host string, had, has *x509.Certifica
 
 func (s step) hasCriticalProblem(host string) bool {
 	return slices.ContainsFunc(s.state.Report.Conditions, func(c inventory.Condition) bool {
-		isCritical := c.Type == certificates.EventSelfSigned || c.Type == certificates.EventEnding
-		return isCritical && inventory.CoversHost(c.Parameters[certificates.ParameterHost], host)
+		isCritical := c.Type == condition.HTTPSSelfSigned || c.Type == condition.HTTPSEnding
+		return isCritical && inventory.CoversHost(c.Parameters[condition.ParameterHost], host)
 	})
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/doproxy/doproxy/certificates"
 	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/test/agenttest"
 )
@@ -216,7 +217,7 @@ func (s *sites) repair() {
 	w.insist("every wanted name has a certificate", func() bool {
 		state := w.State()
 		isCAFailing := slices.ContainsFunc(w.Conditions(), func(c inventory.Condition) bool {
-			return c.Type == certificates.EventAuthorityUnavailable
+			return c.Type == condition.HTTPSAuthorityUnavailable
 		})
 		if !isCAFailing && !slices.ContainsFunc(state.SiteNames(), func(name string) bool {
 			c := state.SiteCertificates.Get(name)

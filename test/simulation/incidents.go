@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/test/agenttest"
-	"github.com/doproxy/doproxy/webhook"
 )
 
 // pagerAddress is on the simulated network.
@@ -43,8 +43,8 @@ type problem struct {
 // isCausedBy reports whether a problem keeps the incident open. A pool's outage continues while clients find it empty.
 func (p page) isCausedBy(c problem) bool {
 	name := path.Base(c.Pool)
-	return name == path.Base(p.event.Pool) && (string(c.Type) == p.event.Parameters[webhook.ParameterCondition] ||
-		c.Type == inventory.EventPoolEmpty && p.event.Parameters[webhook.ParameterKey] == "outage/pool/"+name)
+	return name == path.Base(p.event.Pool) && (string(c.Type) == p.event.Parameters[condition.ParameterCondition] ||
+		c.Type == inventory.EventPoolEmpty && p.event.Parameters[condition.ParameterKey] == "outage/pool/"+name)
 }
 
 func startIncidents(w *world, _ *rand.Rand) hooks {
@@ -71,9 +71,9 @@ func (p *pager) ServeHTTP(response http.ResponseWriter, r *http.Request) {
 		response.WriteHeader(http.StatusServiceUnavailable)
 		return
 	}
-	key := body.Data.Parameters[webhook.ParameterKey]
+	key := body.Data.Parameters[condition.ParameterKey]
 	p.w.t.Logf("%9s  … the pager gets %s %s", p.w.Elapsed(), body.Data.Type, key)
-	if delete(p.open, key); body.Data.Type == webhook.EventIncidentStarted {
+	if delete(p.open, key); body.Data.Type == condition.IncidentStarted {
 		p.open[key] = page{body.Data, time.Now(), slices.DeleteFunc(slices.Clone(p.w.CurrentNodes()), func(n *agenttest.Node) bool {
 			return time.Now().Before(p.w.away.end(n)) && key != "outage/store" && n.Name != p.w.leader.name
 		})}

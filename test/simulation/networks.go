@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/doproxy/doproxy/ingress"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/eligibility"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/test/agenttest"
@@ -254,7 +254,7 @@ func (n *networks) checkDiagnosis(state *inventory.State) {
 			continue
 		}
 		node := n.w.Node(c.Node)
-		if c.Type == ingress.EventNoInternet && node != nil && n.noInternet[node].until.IsZero() && !n.mayLookCutOff(node) {
+		if c.Type == condition.NodeNoInternet && node != nil && n.noInternet[node].until.IsZero() && !n.mayLookCutOff(node) {
 			n.w.failf("%s has its public network, and is reported: %s", c.Node, c.Message)
 		}
 	}

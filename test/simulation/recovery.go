@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
-	"github.com/doproxy/doproxy/fleet/autoscaler"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -39,7 +39,7 @@ func (w *world) recover() {
 	time.Sleep(5 * time.Minute)
 	w.awaitEnd(sizes)
 	// The clients' long requests continue, and can double the mean response time of a quiet pool.
-	if active := w.standing(autoscaler.EventSlow); active != "" {
+	if active := w.standing(condition.AutoscalerSlow); active != "" {
 		w.failf("all is well, and these conditions are active:\n%s", active)
 	}
 	w.checkDivergenceReported()

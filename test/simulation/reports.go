@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/doproxy/doproxy/fleet"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/test/agenttest"
 )
@@ -30,7 +30,7 @@ func (w *world) checkReportedDown(state *inventory.State, p *poolModel) {
 	if state.Report != nil {
 		conditions = state.Report.Conditions
 	}
-	held := slices.IndexFunc(conditions, func(c inventory.Condition) bool { return c.Type == fleet.EventHealingHeld && c.Pool == p.name })
+	held := slices.IndexFunc(conditions, func(c inventory.Condition) bool { return c.Type == condition.HealingHeld && c.Pool == p.name })
 	isNew := !p.isHealingHeld
 	p.isHealingHeld = held >= 0
 	if now.Sub(p.ailed) < steady {

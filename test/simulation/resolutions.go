@@ -4,9 +4,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/test/agenttest"
-	"github.com/doproxy/doproxy/webhook"
 )
 
 // noticeTime is how long the leader may take to learn that all requests fail.
@@ -37,7 +37,7 @@ func (r *resolutions) observe(pool string, err error) {
 func (r *resolutions) check(state *inventory.State) {
 	for i := range state.Events {
 		e := &state.Events[i]
-		if e.Type != webhook.EventIncidentResolved || e.Parameters[webhook.ParameterKey] != "outage/pool/"+e.Pool || r.seen[e.ID] {
+		if e.Type != condition.IncidentResolved || e.Parameters[condition.ParameterKey] != "outage/pool/"+e.Pool || r.seen[e.ID] {
 			continue
 		}
 		r.seen[e.ID] = true

@@ -7,11 +7,11 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/doproxy/doproxy/ingress"
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/progress"
 	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/ui/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -23,7 +23,7 @@ func prepareCopy(s *session.Session, doc *session.Document, here *doproxyv1.GetS
 	held := heldAddresses(here, doc.Settings)
 	origin.withdrawn = publishedNames(here, doc.Settings)
 
-	isOnlyEntry := len(held) > 0 || len(origin.withdrawn) > 0 && len(conditionsOf(here, ingress.EventDNSForeign)) == 0
+	isOnlyEntry := len(held) > 0 || len(origin.withdrawn) > 0 && len(conditionsOf(here, condition.DNSForeign)) == 0
 	if isOnlyEntry && findOriginal(s, doc, here) == "" {
 		return rejectCopy(s, target+" has replaced the backup's cluster: it serves that cluster's clients, and the original does not respond",
 			"if the original still runs, first take its reserved IPs back there with `doproxy failover ADDRESS`")

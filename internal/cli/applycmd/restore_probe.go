@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/doproxy/doproxy/ingress"
 	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -54,7 +54,7 @@ func originalAddresses(doc *session.Document, here *doproxyv1.GetStatusResponse)
 			hosts = append(hosts, strings.Replace(fqdnOf(name), "*", "any", 1))
 			continue
 		}
-		for _, c := range conditionsOf(here, ingress.EventDNSForeign) {
+		for _, c := range conditionsOf(here, condition.DNSForeign) {
 			hosts = append(hosts, c.GetParameters()[inventory.ParameterAddress])
 		}
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/client"
-	"github.com/doproxy/doproxy/ingress"
 	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/progress"
@@ -170,7 +169,7 @@ func (t *takeOver) finish(s *session.Session) error {
 		return progress.WaitError(s, err, progress.StatusHint)
 	}
 
-	for _, c := range conditionsOf(now, ingress.EventDNSForeign) {
+	for _, c := range conditionsOf(now, condition.DNSForeign) {
 		s.Warnf("%s. If the original cluster runs, remove the name from its ingress.dns, or it recreates the record. Then, %s",
 			output.Sanitize(c.GetMessage()), output.Sanitize(c.GetFix()))
 	}

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/client"
-	"github.com/doproxy/doproxy/fleet"
 	"github.com/doproxy/doproxy/internal/cli/clierr"
 	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -81,20 +81,20 @@ func (f *importer) handleEvent(e *doproxyv1.Event) {
 	if output.PoolID(e.GetPool()) != f.pool {
 		return
 	}
-	id, _ := strconv.ParseInt(e.GetParameters()[fleet.ParameterDropletID], 10, 64)
-	reason := output.Sanitize(e.GetParameters()[fleet.ParameterReason])
+	id, _ := strconv.ParseInt(e.GetParameters()[condition.ParameterDropletID], 10, 64)
+	reason := output.Sanitize(e.GetParameters()[condition.ParameterReason])
 	switch inventory.EventType(e.GetType()) {
-	case fleet.EventImportUnconfirmed:
+	case condition.ImportUnconfirmed:
 		if f.drop(id) {
 			f.unconfirmed = append(f.unconfirmed, rejectedImport{id, reason, clierr.ExitUsage})
 		}
-	case fleet.EventImportRefused:
+	case condition.ImportRefused:
 		exit := clierr.ExitRefused
-		if e.GetParameters()[fleet.ParameterMissing] == "true" {
+		if e.GetParameters()[condition.ParameterMissing] == "true" {
 			exit = clierr.ExitNotFound
 		}
 		f.reject(id, reason, exit)
-	case fleet.EventImportWaiting:
+	case condition.ImportWaiting:
 		f.warnOfDelay(e.GetMessage())
 	}
 }

@@ -5,12 +5,12 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/fleet"
 	"github.com/doproxy/doproxy/internal/cli/command"
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/progress"
 	"github.com/doproxy/doproxy/internal/cli/render"
 	"github.com/doproxy/doproxy/internal/cli/session"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -67,7 +67,7 @@ func printRebalanceResult(s *session.Session, pool string, began *timestamppb.Ti
 		return
 	}
 	events, err := s.Events(&doproxyv1.ListEventsRequest{Filter: &doproxyv1.EventFilter{
-		Pool: pool, Types: []string{string(fleet.EventRebalanced)}, StartTime: began,
+		Pool: pool, Types: []string{string(condition.PoolRebalanced)}, StartTime: began,
 	}})
 	if err == nil && len(events) > 0 {
 		s.Print(output.PoolID(output.Sanitize(pool)) + ": " + output.Sanitize(events[len(events)-1].GetMessage()) + "\n")

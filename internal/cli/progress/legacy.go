@@ -15,10 +15,10 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/client"
-	"github.com/doproxy/doproxy/fleet"
 	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/session"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -81,7 +81,7 @@ func hasReachedSize(p *doproxyv1.Pool, kind string) bool {
 	}
 
 	isRegionOut := slices.ContainsFunc(p.GetConditions(), func(c *doproxyv1.Condition) bool {
-		return c.GetType() == string(fleet.EventRegionOutage) || c.GetType() == string(fleet.EventRegionBack)
+		return c.GetType() == string(condition.RegionOutage) || c.GetType() == string(condition.RegionBack)
 	})
 	if p.GetActiveRollout() != nil || isRebalancing || isRegionOut { // extra droplets are expected
 		return p.GetServing() >= p.GetDesired()

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/fleet"
 	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/ui/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -35,7 +35,7 @@ func (v OperationView) Hint(now time.Time) string { return v.FailingCheck(now, S
 // FailingCheck explains the failing health check of droplets that have been in their phase for at least the given time. It is empty if
 // there are none, or if Reason covers it.
 func (v OperationView) FailingCheck(now time.Time, least time.Duration) string {
-	if all := v.GetConditions(); len(all) > 0 && all[0].GetType() == string(fleet.EventCheckFailing) {
+	if all := v.GetConditions(); len(all) > 0 && all[0].GetType() == string(condition.PoolCheckFailing) {
 		return ""
 	}
 	if failing := view.FailingChecks(slices.Concat(v.GetProgress().GetDroplets(), v.GetRollout().GetMoving()), now, least); len(failing) > 0 {

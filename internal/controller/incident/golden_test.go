@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/condition/conditiontest"
 	"github.com/doproxy/doproxy/inventory"
-	"github.com/doproxy/doproxy/webhook"
 )
 
 func TestGoldenAnswers(t *testing.T) {
@@ -17,7 +17,7 @@ func TestGoldenAnswers(t *testing.T) {
 		return conditiontest.Answers{
 			"pages after":  startDelay(kind),
 			"incident":     strings.TrimPrefix(keyOf(c), string(kind)),
-			"needs action": started.Parameters[webhook.ParameterNeedsAction],
+			"needs action": started.Parameters[condition.ParameterNeedsAction],
 		}
 	})
 }

@@ -61,8 +61,8 @@ func (h *heartbeat) plan(v control.View) control.Plan {
 // canPage reports whether the store works, and no webhook for critical incidents is failing.
 func (h *heartbeat) canPage(st *inventory.State) bool {
 	return h.sources.StoreProblem() == nil && !slices.ContainsFunc(h.sources.Problems(), func(c inventory.Condition) bool {
-		return c.Type == webhook.EventFailing && slices.ContainsFunc(st.Settings.Webhooks(), func(w inventory.Webhook) bool {
-			return w.Name == c.Parameters[webhook.ParameterWebhook] && webhook.GetsCritical(&w)
+		return c.Type == condition.WebhookFailing && slices.ContainsFunc(st.Settings.Webhooks(), func(w inventory.Webhook) bool {
+			return w.Name == c.Parameters[condition.ParameterWebhook] && webhook.GetsCritical(&w)
 		})
 	})
 }

@@ -131,8 +131,8 @@ func (e *ledgerEntry) isCurrent(i *inventory.Incident) bool {
 }
 
 func (e *ledgerEntry) isResolvedBy(event inventory.Event) bool {
-	return event.Type == webhook.EventIncidentResolved && event.Mod > e.Revision &&
-		event.Parameters[webhook.ParameterKey] == e.Incident.Condition.Key
+	return event.Type == condition.IncidentResolved && event.Mod > e.Revision &&
+		event.Parameters[condition.ParameterKey] == e.Incident.Condition.Key
 }
 
 // isDelivered reports whether every webhook subscribed to one of the recorded events is past it.

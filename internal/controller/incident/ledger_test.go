@@ -4,8 +4,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
-	"github.com/doproxy/doproxy/webhook"
 )
 
 // A restore that brings an incident back may announce it again. The next one can bring back its first resolution, which is not resent.
@@ -21,7 +21,7 @@ func TestResolutionFromBeforeARestoreDoesNotCount(t *testing.T) {
 	}
 	wantResolvedBy := func(revision inventory.Revision, want bool) {
 		t.Helper()
-		e := inventory.Event{Type: webhook.EventIncidentResolved, Parameters: map[string]string{webhook.ParameterKey: key}, Mod: revision}
+		e := inventory.Event{Type: condition.IncidentResolved, Parameters: map[string]string{condition.ParameterKey: key}, Mod: revision}
 		if got := l.entries[0].isResolvedBy(e); got != want {
 			t.Errorf("is it resolved by the event of revision %d? got %t, want %t", revision, got, want)
 		}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/webhook"
@@ -67,12 +68,12 @@ func (n notice) inherit(webhooks []string) notice {
 func (n notice) unresolved() []string {
 	names := slices.Clone(n.Inherited)
 	for _, r := range n.Delivered {
-		if name, isStart := strings.CutSuffix(r, receipt("", webhook.EventIncidentStarted)); isStart {
+		if name, isStart := strings.CutSuffix(r, receipt("", condition.IncidentStarted)); isStart {
 			names = append(names, name)
 		}
 	}
 	return slices.DeleteFunc(names, func(name string) bool {
-		return slices.Contains(n.Delivered, receipt(name, webhook.EventIncidentResolved))
+		return slices.Contains(n.Delivered, receipt(name, condition.IncidentResolved))
 	})
 }
 

@@ -58,7 +58,7 @@ func keyOf(c inventory.Condition) string {
 // subjectOf returns what a condition is about, or "" for the whole cluster.
 func subjectOf(c inventory.Condition) string {
 	p := c.Parameters
-	return path.Join(c.Pool, c.Node, p[condition.ParameterHost], p[inventory.ParameterAddress], p[webhook.ParameterWebhook])
+	return path.Join(c.Pool, c.Node, p[condition.ParameterHost], p[inventory.ParameterAddress], p[condition.ParameterWebhook])
 }
 
 func newIncident(st *inventory.State, key string, c inventory.Condition, since time.Time) *inventory.Incident {
@@ -66,10 +66,10 @@ func newIncident(st *inventory.State, key string, c inventory.Condition, since t
 	c.Message, c.Fix, c.Parameters = secret.Hide(c.Message), secret.Hide(c.Fix), secret.HideAll(c.Parameters)
 	parameters := map[string]string{}
 	if st.Machines != nil {
-		parameters[webhook.ParameterLaunchName] = st.Machines.Cluster
+		parameters[condition.ParameterLaunchName] = st.Machines.Cluster
 	}
 	if st.Meta != nil && st.IsKnownToAll(uidFeature) {
-		parameters[webhook.ParameterClusterUID] = st.Meta.UID
+		parameters[condition.ParameterClusterUID] = st.Meta.UID
 	}
 	maps.Copy(parameters, c.Parameters)
 	c.Parameters = parameters
@@ -92,10 +92,10 @@ func ClusterName(configured string, st *inventory.State, e inventory.Event) stri
 	switch {
 	case configured != "default":
 		return configured
-	case e.Parameters[webhook.ParameterCondition] == "" && st.Machines != nil:
+	case e.Parameters[condition.ParameterCondition] == "" && st.Machines != nil:
 		return cmp.Or(st.Machines.Cluster, configured)
 	}
-	return cmp.Or(e.Parameters[webhook.ParameterLaunchName], configured)
+	return cmp.Or(e.Parameters[condition.ParameterLaunchName], configured)
 }
 
 // summarize returns one condition for those of an incident.
@@ -110,15 +110,15 @@ func summarize(active []inventory.Condition) inventory.Condition {
 func startedEvent(i *inventory.Incident, id string, now time.Time) inventory.Event {
 	e := webhook.IncidentEvent(i, id, now)
 	if condition.Of(i.Condition.Type).Paging.NeedsAction {
-		e.Parameters[webhook.ParameterNeedsAction] = "true"
+		e.Parameters[condition.ParameterNeedsAction] = "true"
 	}
 	return e
 }
 
 func resolvedEvent(i *inventory.Incident, id string, now time.Time) inventory.Event {
 	e := startedEvent(i, id, now)
-	e.Type, e.Fix = webhook.EventIncidentResolved, ""
+	e.Type, e.Fix = condition.IncidentResolved, ""
 	e.Message = fmt.Sprintf("resolved after %s, was: %s", max(0, now.Sub(i.Condition.Since)).Round(time.Second), e.Message)
-	delete(e.Parameters, webhook.ParameterNeedsAction)
+	delete(e.Parameters, condition.ParameterNeedsAction)
 	return e
 }

@@ -162,7 +162,7 @@ func (t *tracker) announceForm(v control.View, i *inventory.Incident, active map
 	current := newIncident(v.State, key, summarize(active[key]), i.Condition.Since)
 	current.Condition.Parameters = i.Condition.Parameters // pagers match the resolution by them
 	e := startedEvent(current, ulid.Make().String(), v.Now.Add(v.WallAhead))
-	e.Parameters[webhook.ParameterBeganAs] = string(i.Condition.Type)
+	e.Parameters[condition.ParameterBeganAs] = string(i.Condition.Type)
 
 	next := *i
 	next.Became = current.Condition.Type

@@ -14,6 +14,7 @@ import (
 	"github.com/google/renameio/v2"
 	"github.com/oklog/ulid/v2"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/internal/remote/peer"
 	"github.com/doproxy/doproxy/inventory"
@@ -307,7 +308,7 @@ func (w *Watchdog) newOutage(st *inventory.State, key string, c inventory.Condit
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if st.Machines == nil && w.saved.LaunchName != "" {
-		i.Condition.Parameters[webhook.ParameterLaunchName] = w.saved.LaunchName
+		i.Condition.Parameters[condition.ParameterLaunchName] = w.saved.LaunchName
 	}
 	return i
 }

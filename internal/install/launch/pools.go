@@ -11,7 +11,7 @@ import (
 
 	"github.com/doproxy/doproxy/client"
 	"github.com/doproxy/doproxy/cloud"
-	"github.com/doproxy/doproxy/fleet"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/ui/view"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -140,7 +140,7 @@ func awaitedSize(p *pb.Pool) int32 {
 // memberObstacle returns why a pool's members will not serve without the user's help, or nil.
 func (w *waiter) memberObstacle(p *pb.Pool, conditions []*pb.Condition) error {
 	for _, c := range conditions {
-		if c.GetPool() == p.GetName() && inventory.EventType(c.GetType()) == fleet.EventMemberUnhealthy {
+		if c.GetPool() == p.GetName() && inventory.EventType(c.GetType()) == condition.MemberUnhealthy {
 			return refused(c.GetMessage(), c.GetFix(), "in a cloud firewall, the load balancers are the tag "+tagOf(w.cluster))
 		}
 	}

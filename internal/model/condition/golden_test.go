@@ -1,19 +1,11 @@
 package condition_test
 
 import (
-	"slices"
 	"testing"
 
-	"github.com/doproxy/doproxy/certificates"
-	"github.com/doproxy/doproxy/fleet"
-	"github.com/doproxy/doproxy/fleet/autoscaler"
-	"github.com/doproxy/doproxy/fleet/preflight"
-	"github.com/doproxy/doproxy/ingress"
 	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/condition/conditiontest"
 	"github.com/doproxy/doproxy/inventory"
-	"github.com/doproxy/doproxy/server/audit"
-	"github.com/doproxy/doproxy/webhook"
 )
 
 // Paging, progress and guides have tests of the same name in the packages that act on them.
@@ -43,15 +35,6 @@ func TestGoldenAnswers(t *testing.T) {
 			"warns after rollout": e.Has(condition.WarnsAfterRollout),
 			"warns after restore": e.Has(condition.WarnsAfterRestore),
 			"removal step":        e.Has(condition.RemovalStep),
-
-			"audit.EventParameters":         conditiontest.List(audit.EventParameters[kind]),
-			"autoscaler.EventParameters":    conditiontest.List(autoscaler.EventParameters[kind]),
-			"certificates.EventParameters":  conditiontest.List(certificates.EventParameters[kind]),
-			"fleet.EventParameters":         conditiontest.List(fleet.EventParameters[kind]),
-			"ingress.EventParameters":       conditiontest.List(ingress.EventParameters[kind]),
-			"preflight.EventParameters":     conditiontest.List(preflight.EventParameters[kind]),
-			"webhook.EventParameters":       conditiontest.List(webhook.EventParameters[kind]),
-			"certificates.VerifyConditions": slices.Contains(certificates.VerifyConditions, kind),
 		}
 	})
 }

@@ -1,11 +1,5 @@
 package condition
 
-import (
-	"slices"
-
-	"github.com/doproxy/doproxy/inventory"
-)
-
 // Names of parameters.
 const (
 	ParameterCount     = "count"      // how many events were dropped
@@ -31,26 +25,15 @@ const (
 	ParameterRollbackTo = "rollback_to" // the one to restore
 )
 
-// Names of the parameters of incidents. Package webhook describes them.
+// Names of the parameters of incidents, in addition to those of their conditions.
 const (
-	ParameterKey         = "key"
-	ParameterCondition   = "condition"
+	ParameterKey         = "key"       // pairs the start with the resolution
+	ParameterCondition   = "condition" // the condition's type
 	ParameterSeverity    = "severity"
-	ParameterNeedsAction = "needs_action"
-	ParameterSince       = "since"
-	ParameterLaunchName  = "launch_name"
-	ParameterClusterUID  = "cluster_uid"
-	ParameterBecame      = "became"
-	ParameterBeganAs     = "began_as"
+	ParameterNeedsAction = "needs_action" // present if webhooks with needs_action get it
+	ParameterSince       = "since"        // RFC 3339
+	ParameterLaunchName  = "launch_name"  // present if the cluster manages its load balancers
+	ParameterClusterUID  = "cluster_uid"  // absent from incidents that were stored without it
+	ParameterBecame      = "became"       // the other condition that an outage has turned into
+	ParameterBeganAs     = "began_as"     // present if the event announces that change
 )
-
-// ParametersOf returns the parameters of each type that has some, among the given types or prefixes of types.
-func ParametersOf(types ...string) map[inventory.EventType][]string {
-	all := map[inventory.EventType][]string{}
-	for _, e := range entries {
-		if len(e.Parameters) > 0 && e.Type.IsAmong(types) {
-			all[e.Type] = slices.Clone(e.Parameters)
-		}
-	}
-	return all
-}

@@ -9,9 +9,9 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/certificates"
 	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/keyring/pki"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/hostcert"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/timing"
@@ -53,7 +53,7 @@ func (s *CustomCertificates) AddCustomCertificate(ctx context.Context, req *pb.A
 			d.Txn.Add(inventory.Put(store.Keys, r))
 		}
 		if len(records) > 0 {
-			d.Event = &inventory.Event{Type: certificates.EventAdded, Message: "custom certificate added for " + strings.Join(c.names, ", ")}
+			d.Event = &inventory.Event{Type: condition.HTTPSAdded, Message: "custom certificate added for " + strings.Join(c.names, ", ")}
 		}
 		d.Operation = txn.Awaiting(change.ForCertificates(c.names...)...)
 		d.Result = &pb.AddCustomCertificateResponse{Hosts: c.names, ExpireTime: api.Timestamp(c.leaf.NotAfter)}
@@ -161,7 +161,7 @@ func (s *CustomCertificates) RemoveCustomCertificate(ctx context.Context, req *p
 			d.Txn.Add(inventory.Put(store.Keys, after.SiteCertificates.Get(name)))
 		}
 		d.Operation.Steps = change.ForCertificates(d.Result.Hosts...)
-		d.Event = &inventory.Event{Type: certificates.EventRemoved,
+		d.Event = &inventory.Event{Type: condition.HTTPSRemoved,
 			Message: "custom certificate removed for " + strings.Join(d.Result.Hosts, ", ")}
 		return d, nil
 	})

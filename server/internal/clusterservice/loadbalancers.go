@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/fleet/preflight"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/launchedetcd"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -52,8 +52,8 @@ func (s *Service) checkLoadBalancers(ctx context.Context, st *inventory.State, s
 		Region: cmp.Or(is.Region, regions[0]), Size: is.Size, Image: cmp.Or(is.Image, "debian-13-x64"),
 	}}}
 	for _, c := range s.Forecaster.CheckTemplates(ctx, st, probe) {
-		field := strings.TrimPrefix(c.Parameters[preflight.ParameterField], "template.")
-		if c.Type == preflight.EventTemplateUnusable && c.Fix != "" && changed[field] != "" {
+		field := strings.TrimPrefix(c.Parameters[condition.ParameterField], "template.")
+		if c.Type == condition.TemplateUnusable && c.Fix != "" && changed[field] != "" {
 			_, why, _ := strings.Cut(c.Message, "template."+field+": ")
 			return api.Invalid(prefix+field, changed[field], "cannot be used: "+why)
 		}

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/fleet"
 	catalog "github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -93,7 +92,7 @@ func (s *Service) verifyResponse(st *inventory.State, id string, asked []string)
 	for _, p := range st.SortedPools() {
 		if p.AwaitsSpec() {
 			resp.Differences = append(resp.Differences,
-				&pb.Difference{Type: string(fleet.EventPoolRebuilt), Subject: p.Name, Message: p.Reason, Fix: p.BackoffFix()})
+				&pb.Difference{Type: string(catalog.PoolRebuilt), Subject: p.Name, Message: p.Reason, Fix: p.BackoffFix()})
 		}
 	}
 	for _, name := range asked {

@@ -10,11 +10,11 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/doproxy/doproxy/api"
+	catalog "github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/secret"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/condition"
-	"github.com/doproxy/doproxy/webhook"
 )
 
 // TestWebhook implements pb.ClusterServiceServer.
@@ -30,7 +30,7 @@ func (s *Service) TestWebhook(ctx context.Context, req *pb.TestWebhookRequest) (
 			continue
 		}
 		answer, err := s.Webhooks.Send(ctx, &w, inventory.Event{
-			ID: ulid.Make().String(), Time: time.Now().UTC(), Type: webhook.EventTest, Node: s.Store.Node,
+			ID: ulid.Make().String(), Time: time.Now().UTC(), Type: catalog.WebhookTest, Node: s.Store.Node,
 			Message: "this is a test of webhook " + w.Name,
 		})
 		m := &pb.TestWebhookResponse{
@@ -39,8 +39,8 @@ func (s *Service) TestWebhook(ctx context.Context, req *pb.TestWebhookRequest) (
 		if err != nil {
 			m.Error = secret.Hide(err.Error())
 		} else if isFailing(st, w.Name) { // the leader then retries immediately
-			s.Store.RecordEvent(ctx, inventory.Event{Type: webhook.EventTest, Node: s.Store.Node,
-				Message: "webhook " + w.Name + " accepted a test", Parameters: map[string]string{webhook.ParameterWebhook: w.Name}})
+			s.Store.RecordEvent(ctx, inventory.Event{Type: catalog.WebhookTest, Node: s.Store.Node,
+				Message: "webhook " + w.Name + " accepted a test", Parameters: map[string]string{catalog.ParameterWebhook: w.Name}})
 		}
 		return m, nil
 	}
@@ -53,6 +53,6 @@ func (s *Service) TestWebhook(ctx context.Context, req *pb.TestWebhookRequest) (
 
 func isFailing(st *inventory.State, name string) bool {
 	return slices.ContainsFunc(condition.Reported(st), func(c inventory.Condition) bool {
-		return c.Type == webhook.EventFailing && c.Parameters[webhook.ParameterWebhook] == name
+		return c.Type == catalog.WebhookFailing && c.Parameters[catalog.ParameterWebhook] == name
 	})
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/fleet/preflight"
+	catalog "github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/condition"
@@ -28,7 +28,7 @@ func (f *Forecaster) CheckTemplates(ctx context.Context, st *inventory.State, po
 		f.Logger.Warn("cannot check whether droplets can be created", "error", err)
 	}
 	return slices.DeleteFunc(condition.Reported(st), func(c inventory.Condition) bool {
-		if c.Type != preflight.EventTemplateUnusable && c.Type != preflight.EventTemplateUnreachable {
+		if c.Type != catalog.TemplateUnusable && c.Type != catalog.TemplateUnreachable {
 			return true
 		}
 		now := st.Pools.Get(c.Pool)

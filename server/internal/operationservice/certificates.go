@@ -10,6 +10,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/certificates"
+	catalog "github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/hostcert"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -141,7 +142,7 @@ func isReplacingExpiring(st *inventory.State, c *inventory.SiteCertificate, now 
 		return false
 	}
 	return !slices.ContainsFunc(condition.OfCertificate(st, c.Name), func(found inventory.Condition) bool {
-		return found.Type != certificates.EventEnding && found.Type != certificates.EventRefused // the record has no rejection
+		return found.Type != catalog.HTTPSEnding && found.Type != catalog.HTTPSRefused // the record has no rejection
 	})
 }
 

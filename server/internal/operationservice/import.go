@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/fleet"
 	"github.com/doproxy/doproxy/internal/change"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -95,7 +95,7 @@ func importBlockers(st *inventory.State, pool string) (all []*pb.Condition) {
 		return nil
 	}
 	for _, c := range st.Report.Conditions {
-		if c.Type == fleet.EventImportWaiting && c.Pool == pool {
+		if c.Type == condition.ImportWaiting && c.Pool == pool {
 			all = append(all, api.ConditionToProto(c))
 		}
 	}
@@ -122,7 +122,7 @@ func (w *importWait) collectRejections(st *inventory.State) {
 			continue
 		}
 		if rejection := importRejection(e); rejection != nil {
-			id, _ := strconv.ParseInt(e.Parameters[fleet.ParameterDropletID], 10, 64)
+			id, _ := strconv.ParseInt(e.Parameters[condition.ParameterDropletID], 10, 64)
 			w.rejections[id] = rejection
 		}
 	}
@@ -130,12 +130,12 @@ func (w *importWait) collectRejections(st *inventory.State) {
 
 // importRejection returns the error that an event gives an import, or nil.
 func importRejection(e inventory.Event) *api.Error {
-	switch why := e.Parameters[fleet.ParameterReason]; {
-	case e.Type == fleet.EventImportUnconfirmed:
+	switch why := e.Parameters[condition.ParameterReason]; {
+	case e.Type == condition.ImportUnconfirmed:
 		return &api.Error{Code: codes.InvalidArgument, Reason: api.ReasonInvalid, Message: why}
-	case e.Type != fleet.EventImportRefused:
+	case e.Type != condition.ImportRefused:
 		return nil
-	case e.Parameters[fleet.ParameterMissing] == "true":
+	case e.Parameters[condition.ParameterMissing] == "true":
 		return &api.Error{Code: codes.NotFound, Reason: api.ReasonDropletNotFound, Message: why}
 	default:
 		return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonOperationStopped, Message: why}

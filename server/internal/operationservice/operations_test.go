@@ -10,8 +10,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/certificates"
-	"github.com/doproxy/doproxy/fleet"
+	catalog "github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/apierror"
@@ -130,8 +129,8 @@ func TestOperations(t *testing.T) {
 				"c.example.com": {Name: "c.example.com", Chain: "PEM", Issued: moment, Number: 1},
 				"d.example.com": {Name: "d.example.com", Chain: "PEM", Issued: moment, Number: 1, IsServed: true},
 			})
-			st.Report = &inventory.Report{Conditions: []inventory.Condition{{Type: certificates.EventElsewhere, Message: "it has no DNS record",
-				Parameters: map[string]string{certificates.ParameterHost: "b.example.com"}}}}
+			st.Report = &inventory.Report{Conditions: []inventory.Condition{{Type: catalog.HTTPSElsewhere, Message: "it has no DNS record",
+				Parameters: map[string]string{catalog.ParameterHost: "b.example.com"}}}}
 		}), "siteCertificates.a.example.com running: ordered from Let's Encrypt\n" +
 			"siteCertificates.b.example.com waiting: no order is in progress: it has no DNS record\n" +
 			"siteCertificates.c.example.com running: issued, on 0 of 1 nodes\n" +
@@ -219,11 +218,11 @@ func TestDelayingConditionsComeFirst(t *testing.T) {
 		}
 		return all
 	}
-	given := []inventory.Condition{{Type: fleet.EventRebalanceWaiting}, {Type: fleet.EventVariantRefused}, {Type: fleet.EventHeld}}
-	if got := types(condition.DelayingFirst(given, api.OperationSize)); !slices.Equal(got, []inventory.EventType{fleet.EventHeld, fleet.EventVariantRefused}) {
+	given := []inventory.Condition{{Type: catalog.RebalanceWaiting}, {Type: catalog.VariantRefused}, {Type: catalog.FleetHeld}}
+	if got := types(condition.DelayingFirst(given, api.OperationSize)); !slices.Equal(got, []inventory.EventType{catalog.FleetHeld, catalog.VariantRefused}) {
 		t.Error(got)
 	}
-	want := []inventory.EventType{fleet.EventHeld, fleet.EventRebalanceWaiting, fleet.EventVariantRefused}
+	want := []inventory.EventType{catalog.FleetHeld, catalog.RebalanceWaiting, catalog.VariantRefused}
 	if got := types(condition.DelayingFirst(given, api.OperationRebalance)); !slices.Equal(got, want) {
 		t.Error(got)
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/fleet"
+	catalog "github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -72,7 +72,7 @@ func countDroplets(m *pb.Progress, st *inventory.State, p *inventory.Pool, repor
 // hasReachedSize reports whether the counted droplets are the desired ones. While droplets are being replaced, more may exist.
 func hasReachedSize(m *pb.Progress, st *inventory.State, p *inventory.Pool, conditions []inventory.Condition) bool {
 	isRegionOut := slices.ContainsFunc(conditions, func(c inventory.Condition) bool {
-		return c.Type == fleet.EventRegionOutage || c.Type == fleet.EventRegionBack
+		return c.Type == catalog.RegionOutage || c.Type == catalog.RegionBack
 	})
 	isReplacing := release.IsInProgress(st.Rollouts.Get(p.Name)) || p.Rebalance != nil || isRegionOut
 	if isReplacing {
@@ -104,7 +104,7 @@ func isScaleInPaused(st *inventory.State, p *inventory.Pool, size int, condition
 // isReplacedButUndeletable reports whether the cloud rejects the delete of a droplet that no request asked to remove. The pool serves
 // what was requested without it.
 func isReplacedButUndeletable(d *inventory.Droplet, conditions []inventory.Condition) bool {
-	isRejection := func(c inventory.Condition) bool { return c.Type == fleet.EventDropletRefused && c.Droplet == d.Name }
+	isRejection := func(c inventory.Condition) bool { return c.Type == catalog.DropletRefused && c.Droplet == d.Name }
 	return d.ReasonType != inventory.ReasonRemoved && d.ReasonType != inventory.ReasonSurplus && slices.ContainsFunc(conditions, isRejection)
 }
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/fleet"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -44,7 +44,7 @@ func TestRolloutOutlastsDrainAndExplainsStall(t *testing.T) {
 	}
 	const cause = "DigitalOcean has not deleted web-1 yet"
 	st.Report = &inventory.Report{Conditions: []inventory.Condition{
-		{Type: fleet.EventRolloutStalled, Pool: "web", Since: stalled, Message: cause},
+		{Type: condition.RolloutStalled, Pool: "web", Since: stalled, Message: cause},
 	}}
 	if _, _, err := rollout(st, stalled); err == nil || !strings.Contains(err.Error(), cause) {
 		t.Errorf("with a report: %v", err)

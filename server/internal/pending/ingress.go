@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/doproxy/doproxy/ingress"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -25,16 +25,16 @@ func ingressItems(st *inventory.State) []Item {
 		blocker := reported(st, func(c inventory.Condition) bool {
 			return strings.HasPrefix(c.Key, "ingress ip "+address.String()+" ") && !isAboutFailover(c)
 		})
-		isLost := blocker != nil && blocker.Type != ingress.EventFailing // an API outage does not undo an assignment
+		isLost := blocker != nil && blocker.Type != condition.IngressFailing // an API outage does not undo an assignment
 		if a := st.Assignments.Get(address); a == nil || a.Node == "" || a.Verified.IsZero() || isLost {
 			items = append(items, Item{Text: "the assignment of " + address.String(), Blocker: blocker, Timeout: timeout})
 		}
 	}
 	for _, name := range settings.DNS {
 		blocker := reported(st, func(c inventory.Condition) bool {
-			return strings.HasPrefix(c.Key, "ingress dns "+name.FQDN()+" ") && c.Type != ingress.EventDNSForeign && c.Type != ingress.EventDNSKept
+			return strings.HasPrefix(c.Key, "ingress dns "+name.FQDN()+" ") && c.Type != condition.DNSForeign && c.Type != condition.DNSKept
 		})
-		if !isPublished(st.DNS.Get(name.FQDN())) || blocker != nil && blocker.Type == ingress.EventDNSMissing {
+		if !isPublished(st.DNS.Get(name.FQDN())) || blocker != nil && blocker.Type == condition.DNSMissing {
 			items = append(items, Item{Text: "the DNS records of " + name.FQDN(), Blocker: blocker, Timeout: timeout})
 		}
 	}
@@ -43,7 +43,7 @@ func ingressItems(st *inventory.State) []Item {
 
 // isAboutFailover reports whether a condition concerns moving a reserved IP that a node already holds.
 func isAboutFailover(c inventory.Condition) bool {
-	return c.Type == ingress.EventWaiting || c.Type == ingress.EventStays && c.Node != ""
+	return c.Type == condition.IngressWaiting || c.Type == condition.IngressStays && c.Node != ""
 }
 
 // isPublished reports whether a name resolves to a load balancer.

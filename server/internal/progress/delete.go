@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/fleet"
+	catalog "github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/condition"
@@ -100,7 +100,7 @@ func (f *DeleteFollower) Progress(st *inventory.State) *pb.Progress {
 		if len(all) == 0 && pool != nil {
 			all = condition.Delaying(st, pool.Name)
 			if m.Draining == m.Total { // only the drains can still delay it
-				all = slices.DeleteFunc(all, func(c inventory.Condition) bool { return c.Type != fleet.EventDrainWaiting })
+				all = slices.DeleteFunc(all, func(c inventory.Condition) bool { return c.Type != catalog.DrainWaiting })
 			}
 		}
 		m.Conditions = api.ConditionsToProto(all)

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/fleet/preflight"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -42,7 +42,7 @@ func (s *Service) checkUndo(ctx context.Context, req *pb.UndoRolloutRequest) map
 	}
 	for _, c := range s.Forecaster.CheckTemplates(ctx, st, &next) {
 		// A temporary fault has no fix, and other variants take the place of a rejected one.
-		if c.Type == preflight.EventTemplateUnusable && c.Fix != "" && !strings.Contains(c.Parameters[preflight.ParameterField], "variants[") {
+		if c.Type == condition.TemplateUnusable && c.Fix != "" && !strings.Contains(c.Parameters[condition.ParameterField], "variants[") {
 			return map[int64]error{target.Number: apierror.RolloutPrecondition(api.ReasonNothingToUndo, name, fmt.Sprintf(
 				"cannot roll back to generation %d: %s; choose another generation with --to, or apply a working template", target.Number, c.Message))}
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/certificates"
+	catalog "github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/hostcert"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -60,10 +61,10 @@ func reportedFailure(st *inventory.State, m *pb.SiteCertificate) string {
 	// The self-signed fallback is not a failure: it is also served while an order is queued. The record knows better than
 	// the report whether an order has failed.
 	found := slices.DeleteFunc(condition.OfCertificate(st, m.Host), func(c inventory.Condition) bool {
-		return c.Type == certificates.EventSelfSigned || c.Type == certificates.EventRefused
+		return c.Type == catalog.HTTPSSelfSigned || c.Type == catalog.HTTPSRefused
 	})
 	if m.Unconfigured { // it has no order, so only its revocation can fail
-		found = slices.DeleteFunc(found, func(c inventory.Condition) bool { return c.Type != certificates.EventRevocationFailed })
+		found = slices.DeleteFunc(found, func(c inventory.Condition) bool { return c.Type != catalog.HTTPSRevocationFailed })
 	}
 	if len(found) == 0 {
 		return ""
@@ -95,8 +96,8 @@ func NamesAwaitingDNS(st *inventory.State) (names []string) {
 		return nil
 	}
 	for _, c := range st.Report.Conditions {
-		name := c.Parameters[certificates.ParameterHost]
-		if c.Type == certificates.EventElsewhere && !st.Settings.Ingress.HTTPS.UsesDNSChallenge(name) {
+		name := c.Parameters[catalog.ParameterHost]
+		if c.Type == catalog.HTTPSElsewhere && !st.Settings.Ingress.HTTPS.UsesDNSChallenge(name) {
 			names = append(names, name)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/fleet"
+	catalog "github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
@@ -102,7 +103,7 @@ func (b *Builder) StallTime(st *inventory.State, p *inventory.Pool, r *inventory
 	last := timing.Later(start, r.Progressed)
 	hashes := b.hashes.of(p)
 	isReported := slices.ContainsFunc(condition.ReportedFor(st, p.Name),
-		func(c inventory.Condition) bool { return c.Type == fleet.EventRolloutStalled })
+		func(c inventory.Condition) bool { return c.Type == catalog.RolloutStalled })
 	for _, d := range st.PoolDroplets(p.Name) {
 		at := d.Served
 		switch {
