@@ -109,32 +109,3 @@ func (s *State) Reports() *Reports { return s.nodeIndex().reports() }
 
 // CountDown returns how many of the nodes that report find a droplet down.
 func (s *State) CountDown(d *Droplet) int { return s.Reports().CountDown(d) }
-
-// IsCutOff says whether a node finds every serving droplet down, and another node finds one up or holds one.
-//
-// Its private network is down then, or a firewall keeps it out: an application that fails does so for all nodes.
-//
-// Deprecated: doproxy's own decisions use internal/model/eligibility.
-func (s *State) IsCutOff(n *Node) bool { return s.MayBeCutOff(n) && !s.findsAny(n, Unchecked) }
-
-// MayBeCutOff is IsCutOff but for droplets that the node has not checked.
-//
-// Deprecated: doproxy's own decisions use internal/model/eligibility.
-func (s *State) MayBeCutOff(n *Node) bool {
-	return n.HAProxy == "running" && !s.ReachesAny(n) && slices.ContainsFunc(s.SortedNodes(), s.ReachesAny)
-}
-
-// ReachesAny says whether a node's HAProxy runs, and finds a serving droplet up or has a server that the scale-in guard holds.
-//
-// Deprecated: doproxy's own decisions use internal/model/eligibility.
-func (s *State) ReachesAny(n *Node) bool {
-	isHold := func(c Condition) bool { return len(c.Names) > 0 }
-	return n.HAProxy == "running" && (slices.ContainsFunc(n.Conditions, isHold) || s.findsAny(n, Up))
-}
-
-// findsAny says whether a node reports this health of a droplet that serves.
-func (s *State) findsAny(n *Node, health string) bool {
-	return slices.ContainsFunc(s.WithUpstreams().SortedDroplets(), func(d *Droplet) bool {
-		return d.Phase == Serving && n.Health(d).Health == health
-	})
-}

@@ -168,24 +168,6 @@ func (s *State) OtherRestarting(node string, now time.Time) *Member {
 	return nil
 }
 
-// IsLastInService says whether clients are served by this node and by no other, as far as operators want it. Another node that is cut
-// off from the droplets does not count.
-//
-// Deprecated: it compares neither routes nor single pools. doproxy's own drains use internal/model/eligibility.
-func (s *State) IsLastInService(node string) bool {
-	isLast := false
-	for n := range s.Nodes.Values() {
-		if m := s.Members.Get(n.Name); n.HAProxy == "running" && (m == nil || m.Drained.IsZero()) {
-			if n.Name == node {
-				isLast = true
-			} else if !s.IsCutOff(n) {
-				return false
-			}
-		}
-	}
-	return isLast
-}
-
 // GuardOthers has a transaction fail if what is known of another node changes first, so that of two nodes that are to be taken out at once
 // one stays.
 func (s *State) GuardOthers(txn *Txn, keys Keys, node string) {

@@ -45,16 +45,6 @@ type Server struct {
 	accessRPCs
 	operationRPCs
 
-	// These fields are unused. They remain for source compatibility.
-	UnimplementedPoolServiceServer      pb.UnimplementedPoolServiceServer
-	UnimplementedRolloutServiceServer   pb.UnimplementedRolloutServiceServer
-	UnimplementedDropletServiceServer   pb.UnimplementedDropletServiceServer
-	UnimplementedClusterServiceServer   pb.UnimplementedClusterServiceServer
-	UnimplementedNodeServiceServer      pb.UnimplementedNodeServiceServer
-	UnimplementedStoreServiceServer     pb.UnimplementedStoreServiceServer
-	UnimplementedAccessServiceServer    pb.UnimplementedAccessServiceServer
-	UnimplementedOperationServiceServer pb.UnimplementedOperationServiceServer
-
 	services   []service
 	pools      *poolservice.Service
 	cluster    *clusterservice.Service

@@ -16,8 +16,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/google/go-cmp/cmp"
 )
 
 const (
@@ -26,10 +24,7 @@ const (
 )
 
 // ownedTypes are the records of a rollout's state.
-var ownedTypes = []string{"Rollout", "RolloutPause", "RolloutOutage", "RolloutStart", "Generation", "Crash", "GuardResult", "Baseline"}
-
-// deprecatedFile keeps earlier choices for Go callers. Using any of its functions counts as a change, so the program cannot reach it.
-const deprecatedFile = "inventory/beginrollout.go"
+var ownedTypes = []string{"Rollout", "RolloutPause", "RolloutOutage", "Generation", "Crash", "GuardResult", "Baseline"}
 
 // listedPackage is a part of the output of `go list`.
 type listedPackage struct {
@@ -51,7 +46,7 @@ func TestOnlyThisPackageChangesRollouts(t *testing.T) {
 		}
 		files, info := typeCheck(t, fset, exports, p)
 		for _, file := range files {
-			if name := fset.File(file.Pos()).Name(); changesRollouts(fset, file, info) {
+			if name := fset.File(file.Pos()).Name(); changesRollouts(file, info) {
 				got = append(got, strings.TrimPrefix(path, module+"/")+"/"+filepath.Base(name))
 			}
 		}
@@ -62,8 +57,8 @@ func TestOnlyThisPackageChangesRollouts(t *testing.T) {
 		t.Error("the check does not find the changes that this package makes")
 	}
 	got = slices.Sorted(slices.Values(slices.DeleteFunc(got, isOwn)))
-	if diff := cmp.Diff([]string{deprecatedFile}, got); diff != "" {
-		t.Errorf("other files that change a rollout (-want +got): call a function of package release instead\n%s", diff)
+	if len(got) > 0 {
+		t.Errorf("%q change a rollout, want only this package to: call one of its functions instead", got)
 	}
 }
 
@@ -94,15 +89,15 @@ func typeCheck(t *testing.T, fset *token.FileSet, exports types.Importer, p list
 		}
 		files = append(files, file)
 	}
-	info = &types.Info{Types: map[ast.Expr]types.TypeAndValue{}, Uses: map[*ast.Ident]types.Object{}}
+	info = &types.Info{Types: map[ast.Expr]types.TypeAndValue{}}
 	if _, err := (&types.Config{Importer: exports}).Check(p.ImportPath, fset, files, info); err != nil {
 		t.Fatal(err)
 	}
 	return files, info
 }
 
-// changesRollouts reports whether a file assigns to a member of an owned record, fills in a new one, or calls a begin function.
-func changesRollouts(fset *token.FileSet, file *ast.File, info *types.Info) (found bool) {
+// changesRollouts reports whether a file assigns to a member of an owned record, or fills in a new one.
+func changesRollouts(file *ast.File, info *types.Info) (found bool) {
 	ast.Inspect(file, func(n ast.Node) bool {
 		switch n := n.(type) {
 		case *ast.AssignStmt:
@@ -111,9 +106,6 @@ func changesRollouts(fset *token.FileSet, file *ast.File, info *types.Info) (fou
 			found = found || isOwnedMember(n.X, info)
 		case *ast.CompositeLit:
 			found = found || (len(n.Elts) > 0 && isOwned(info.TypeOf(n)))
-		case *ast.Ident:
-			used, isFunction := info.Uses[n].(*types.Func)
-			found = found || (isFunction && strings.HasSuffix(fset.Position(used.Pos()).Filename, deprecatedFile))
 		}
 		return !found
 	})

@@ -1,10 +1,11 @@
-package inventory_test
+package release_test
 
 import (
 	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -23,14 +24,7 @@ func (w *rolloutWorld) endpoints() string {
 func (w *rolloutWorld) apply(image string, port uint16) {
 	next := *w.Pools.Get("web")
 	next.Template.Image, next.Backend.Port = image, port
-	inventory.KeepEndpoints(w.State, &next, w.now)
-	if start := inventory.BeginRollout(w.State, &next, inventory.TriggerTemplate, nil, w.now); start != nil {
-		w.Rollouts.Set("web", start.Rollout)
-		for _, g := range start.Generations {
-			w.Generations.Set(inventory.GenerationName("web", g.Number), g)
-		}
-	}
-	w.Pools.Set("web", &next)
+	w.State = release.Begin(w.State, release.Intent{Pool: &next}, w.now).ApplyTo(w.State)
 }
 
 // TestEndpointsOfTemplates: a port that changes with the template is that of the new droplets alone, and one that changes by itself is that

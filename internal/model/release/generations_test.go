@@ -1,4 +1,4 @@
-package inventory_test
+package release_test
 
 import (
 	"fmt"
@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/doproxy/doproxy/internal/model/release"
 	_ "github.com/doproxy/doproxy/internal/testutil/seeded"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -38,24 +39,14 @@ func (w *rolloutWorld) add() *inventory.Droplet {
 	return d
 }
 
-// begin changes the image and writes what BeginRollout returns.
-func (w *rolloutWorld) begin(image string, trigger inventory.RolloutTrigger) *inventory.Rollout {
+// begin changes the image, and returns the rollout that this begins, or nil.
+func (w *rolloutWorld) begin(image string, kind release.Kind) *inventory.Rollout {
 	w.now = w.now.Add(time.Minute)
 	next := *w.Pools.Get("web")
 	next.Template.Image = image
-	start := inventory.BeginRollout(w.State, &next, trigger, &inventory.Cause{Identity: "token:ci"}, w.now)
-	w.Pools.Set("web", &next)
-	if start == nil {
-		return nil
-	}
-	w.Rollouts.Set("web", start.Rollout)
-	for _, g := range start.Generations {
-		w.Generations.Set(fmt.Sprintf("web/%d", g.Number), g)
-	}
-	for _, g := range start.Expired {
-		w.Generations.Delete(fmt.Sprintf("web/%d", g.Number))
-	}
-	return start.Rollout
+	writes := release.Begin(w.State, release.Intent{Kind: kind, Pool: &next, Target: release.FirstGeneration(&next)}, w.now)
+	w.State = writes.ApplyTo(w.State)
+	return writes.Rollout
 }
 
 // complete makes all droplets match, as the leader does.
@@ -70,7 +61,7 @@ func (w *rolloutWorld) complete() {
 	w.Rollouts.Set("web", &r)
 }
 
-// pause is somebody's request.
+// pause pauses the rollout by request.
 func (w *rolloutWorld) pause() {
 	r := *w.Rollouts.Get("web")
 	r.Paused = &inventory.RolloutPause{Since: w.now, Reason: inventory.PausedByRequest, Message: "wait"}
@@ -78,7 +69,7 @@ func (w *rolloutWorld) pause() {
 }
 
 func TestBeginRollout(t *testing.T) {
-	const template, restart, undo = inventory.TriggerTemplate, inventory.TriggerRestart, inventory.TriggerUndo
+	const template, restart, undo = release.Apply, release.Restart, release.Undo
 	canary, manual := &inventory.RolloutPolicy{Canary: new(inventory.Canary)}, &inventory.RolloutPolicy{Start: inventory.StartManual}
 	for name, test := range map[string]struct {
 		policy *inventory.RolloutPolicy
@@ -138,7 +129,7 @@ func TestBeginRollout(t *testing.T) {
 			w.begin("b", template)
 			return w.begin("a", undo)
 		}, "3 complete 3 0 -"},
-		"while another is under way": {canary, func(w *rolloutWorld) *inventory.Rollout {
+		"while another is in progress": {canary, func(w *rolloutWorld) *inventory.Rollout {
 			w.add()
 			w.begin("b", template)
 			return w.begin("c", template)
@@ -169,7 +160,7 @@ func TestBeginRollout(t *testing.T) {
 			w.pause()
 			return w.begin("a", undo)
 		}, "3 progressing 1 0 -"},
-		"a restart goes on with another template": {nil, func(w *rolloutWorld) *inventory.Rollout {
+		"a restart continues with another template": {nil, func(w *rolloutWorld) *inventory.Rollout {
 			w.add()
 			w.begin("a", restart)
 			w.begin("b", template)
@@ -215,10 +206,9 @@ func TestGenerations(t *testing.T) {
 				}
 			},
 			"change": func(t *rapid.T) {
-				trigger := rapid.SampledFrom([]inventory.RolloutTrigger{inventory.TriggerTemplate, inventory.TriggerRestart,
-					inventory.TriggerUndo, inventory.TriggerRevert}).Draw(t, "trigger")
+				kind := rapid.SampledFrom([]release.Kind{release.Apply, release.Restart, release.Undo, release.Revert}).Draw(t, "kind")
 				former := w.Pools.Get("web").Template
-				r := w.begin(rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "image"), trigger)
+				r := w.begin(rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "image"), kind)
 				if r == nil {
 					return
 				}
@@ -240,14 +230,14 @@ func TestGenerations(t *testing.T) {
 					t.Fatalf("the newest generation is %+v of rollout %+v", all[0], r)
 				}
 				if w.Generations.Get(fmt.Sprintf("web/%d", r.Stable)) == nil {
-					t.Fatalf("the stable generation %d is not on record", r.Stable)
+					t.Fatalf("the stable generation %d is not stored", r.Stable)
 				}
 				size := 0
 				for _, g := range all {
 					size += len(g.Template.UserData)
 				}
 				if len(all) > inventory.KeptGenerations+1 || size > 400_000 {
-					t.Fatalf("%d generations with %d bytes of user data are on record", len(all), size)
+					t.Fatalf("%d generations with %d bytes of user data are stored", len(all), size)
 				}
 			},
 		})
@@ -267,7 +257,7 @@ func TestCanaryNeedsDroplets(t *testing.T) {
 		for _, name := range []string{"lb-1", "lb-2"} {
 			w.Nodes.Set(name, &inventory.Node{Name: name, Servers: servers})
 		}
-		if r := w.begin("newer", inventory.TriggerTemplate); r.Phase != want {
+		if r := w.begin("newer", release.Apply); r.Phase != want {
 			t.Errorf("with %d of 2 droplets down the rollout is %s", down, r.Phase)
 		}
 	}
