@@ -183,14 +183,11 @@ type Backend struct {
 	// MaxConn limits the connections to each server; requests beyond wait in
 	// the queue. 0: no limit.
 	MaxConn int `option:"backend.maxconn"`
-	// SlowStart is the time over which a server that came back up gets its
-	// whole weight. 0: immediately.
-	SlowStart time.Duration
-	// TimeoutConnect and the like override Timeouts if set.
-	TimeoutConnect time.Duration
-	TimeoutServer  time.Duration `option:"backend.timeout" derived:"yes"`
-	TimeoutQueue   time.Duration
-	TimeoutTunnel  time.Duration `option:"backend.timeout" derived:"yes"`
+	// SlowStart, TimeoutConnect and TimeoutQueue are always 0. Custom templates may name them.
+	SlowStart, TimeoutConnect, TimeoutQueue time.Duration
+	// TimeoutServer and TimeoutTunnel override Timeouts if set.
+	TimeoutServer time.Duration `option:"backend.timeout" derived:"yes"`
+	TimeoutTunnel time.Duration `option:"backend.timeout" derived:"yes"`
 	// RetryAfter is the time that the header of this name gives a client that comes while no
 	// server can take its request: the backend starts on demand. 0: it does not.
 	RetryAfter time.Duration `option:"autoscaling.idle_timeout"`

@@ -297,9 +297,6 @@ func (b Backend) serverOptions(hasRawCheck bool) string {
 	if b.MaxConn > 0 {
 		s += fmt.Sprintf(" maxconn %d", b.MaxConn)
 	}
-	if b.SlowStart > 0 {
-		s += " slowstart " + duration(b.SlowStart)
-	}
 	return s + b.protocolOptions(hasRawCheck) + b.proxyOptions()
 }
 

@@ -129,10 +129,7 @@ func (v *Validation) backend(b *Backend) {
 	v.check(b.HealthCheckHost == "" || IsHostName(b.HealthCheckHost) || inventory.IsHostHeader(b.HealthCheckHost), at("health_check_host"),
 		b.HealthCheckHost, "must be a host name with an optional port")
 	v.options(b, at)
-	v.duration(at("slow_start"), b.SlowStart)
-	v.duration(at("timeout_connect"), b.TimeoutConnect)
 	v.duration(at("timeout_server"), b.TimeoutServer)
-	v.duration(at("timeout_queue"), b.TimeoutQueue)
 	v.duration(at("timeout_tunnel"), b.TimeoutTunnel)
 	for _, h := range b.Hosts {
 		v.check(IsHostName(strings.TrimPrefix(h, "*.")), at("hosts"), h, "must be a host name without a port; it may begin with *.")
