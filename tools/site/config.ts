@@ -4,9 +4,7 @@ import { checkLinks } from './check'
 import { adaptGitHubMarkdown, slugify } from './markdown'
 import { readSidebar } from './sidebar'
 
-// Released programs and alert rules link to these pages, which only point to others.
-const redirectPages: string[] = ['docs/guide.md', 'docs/operations.md', 'docs/rollouts.md']
-const unsearchedPages: string[] = [...redirectPages, 'docs/index.md', 'docs/designs/template.md']
+const unsearchedPages: string[] = ['docs/index.md', 'docs/designs/template.md']
 
 export default defineConfig({
   title: 'doproxy',
