@@ -15,16 +15,12 @@ import (
 // accessFields is an AccessRule without its methods.
 type accessFields AccessRule
 
-// storedAccessRule is the JSON form of an AccessRule.
+// storedAccessRule is an AccessRule as the store may have it.
 type storedAccessRule struct {
 	accessFields
-	// SHACrypt has the hashes that fb10ad2e rejects. In BasicAuth they would make it quarantine the pool and keep serving its previous,
-	// possibly unprotected, version. These users have lockedHash there.
+	// SHACrypt is where versions up to aa59ee90 store SHA-crypt hashes. In BasicAuth, these users then have a hash without a password.
 	SHACrypt map[string]string `json:"sha_crypt,omitempty"`
 }
-
-// lockedHash is a well-formed bcrypt hash without a known password.
-const lockedHash = "$2b$04$....................................................."
 
 // IsUnsupported reports whether the rule stands for a stored one that this version does not understand. It then denies every client.
 func (r *AccessRule) IsUnsupported() bool { return r.unsupported != "" }
@@ -34,14 +30,7 @@ func (r AccessRule) MarshalJSON() ([]byte, error) {
 	if original := []byte(r.unsupported); json.Valid(original) { // unless it was redacted
 		return original, nil
 	}
-	stored := storedAccessRule{accessFields(r), map[string]string{}}
-	stored.BasicAuth = maps.Clone(r.BasicAuth)
-	for user, hash := range r.BasicAuth {
-		if shaCryptPattern.MatchString(hash) {
-			stored.BasicAuth[user], stored.SHACrypt[user] = lockedHash, hash
-		}
-	}
-	return marshal(stored)
+	return marshal(accessFields(r))
 }
 
 // UnmarshalJSON implements json.Unmarshaler. A rule with a member of an unknown name or type is unsupported.
@@ -80,15 +69,6 @@ func markInvalidRules(rules []AccessRule) {
 
 func denyAll(path string) AccessRule {
 	return AccessRule{Path: path, Deny: []string{"0.0.0.0/0", "::/0"}}
-}
-
-// usesAccessExtensions reports whether a stored list of rules has members that fb10ad2e does not know.
-func usesAccessExtensions(list []byte) bool {
-	var rules []storedAccessRule
-	_ = json.Unmarshal(list, &rules) // what cannot be read is not one of them
-	return slices.ContainsFunc(rules, func(r storedAccessRule) bool {
-		return len(r.Except)+len(r.SHACrypt) > 0 || r.Satisfy == SatisfyAny || r.AllowPreflight
-	})
 }
 
 // protectedField adds the access rules of a quarantined pool record to its last good version, which keeps serving.

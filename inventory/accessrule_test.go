@@ -1,7 +1,6 @@
 package inventory
 
 import (
-	"encoding/json"
 	"reflect"
 	"strings"
 	"testing"
@@ -53,30 +52,21 @@ func TestAccessRulesOfQuarantinedPoolApply(t *testing.T) {
 	}
 }
 
-// fb10ad2e must find a valid rule that is no weaker in the members that it knows, and is not sent the others.
-func TestAccessRulesForOlderVersion(t *testing.T) {
-	bcrypt := map[string]string{"except": "$2y$05$" + strings.Repeat("a", 53)}
-	st := NewState()
-	st.Nodes.Set("old", &Node{Name: "old", Features: featureNumbers["pools/worker"]})
-	for i, rule := range []AccessRule{
-		{BasicAuth: bcrypt},
-		{BasicAuth: bcrypt, Except: []string{"/hook"}},
-		{BasicAuth: bcrypt, AllowPreflight: true},
-		{BasicAuth: bcrypt, Allow: []string{"10.0.0.1"}, Satisfy: SatisfyAny},
-		{BasicAuth: map[string]string{"except": "$5$salt$" + strings.Repeat("a", 43)}},
-	} {
-		var older accessFields
-		if err := json.Unmarshal(encode(rule), &older); err != nil || !passwordHashPattern.MatchString(older.BasicAuth["except"]) {
-			t.Errorf("%s has no bcrypt hash: %v", encode(rule), err)
-		}
-		var read AccessRule
-		if err := json.Unmarshal(encode(rule), &read); err != nil || !reflect.DeepEqual(read, rule) {
-			t.Errorf("%+v is read as %+v: %v", rule, read, err)
-		}
-		p := &Pool{PoolSpec: PoolSpec{Name: "web", Backend: Backend{Access: []AccessRule{rule}}}}
-		if skew := st.SkewOf([]Op{Overwrite(KeysOf("test"), p, 0)}); (skew != nil) != (i > 0) {
-			t.Errorf("%+v has the skew %v", rule, skew)
-		}
+// TestReleasedSHACrypt reads a rule as aa59ee90 stores it, and writes it in the plain form.
+func TestReleasedSHACrypt(t *testing.T) {
+	const locked = "$2b$04$....................................................."
+	hash := "$5$salt$" + strings.Repeat("a", 43)
+	p, err := Decode[Pool](KeysOf("test"), poolWithBackend(`"access":[{"basic_auth":{"ann":"`+locked+`"},"sha_crypt":{"ann":"`+hash+`"}}]`))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	rule, want := p.Backend.Access[0], AccessRule{BasicAuth: map[string]string{"ann": hash}}
+	if !reflect.DeepEqual(rule, want) {
+		t.Errorf("read %+v, want %+v", rule, want)
+	}
+	if got, want := string(encode(rule)), `{"basic_auth":{"ann":"`+hash+`"}}`; got != want {
+		t.Errorf("wrote %s, want %s", got, want)
 	}
 }
 

@@ -13,46 +13,36 @@ import (
 	"github.com/doproxy/doproxy/internal/model/prose"
 )
 
-// featureList names everything that people ask for in records, by the path of its member, in the order in which versions got to know
-// it: first what 7855c8d knows, then what 1a135a5 does, then the rest. It only grows at its end, so that a number says what a
-// version knows. TestFeatures adds what is new.
+// MinLevel is the level of aa59ee90, the oldest version that may run beside this one. A version's level is the number of features that it
+// knows. aa59ee90 reads it from every node's record, and turns behaviour off if it is lower, so it must never fall.
+const MinLevel = 244
+
+// EarlierBuildFix is the way to upgrade a cluster whose level is below MinLevel.
+const EarlierBuildFix = "upgrade the cluster to aa59ee90 first, or stop all agents, install this version and start them: " +
+	"see `doproxy help docs/upgrading.md#earlier-builds`"
+
+// featureList names what users can ask for in records since MinLevel, by the path of its member. It only grows at its end, so that a level
+// says what a version knows. TestFeatures adds what is new.
 //
 //go:embed features.txt
 var featureList string
 
-// featureNumbers has the line of each feature, from 1. Of the two versions whose nodes do not report how many they know,
-// firstFeatures and releasedFeatures are how many these are.
-var featureNumbers, firstFeatures, releasedFeatures = parseFeatures(featureList)
+// featureNumbers has the level from which each feature of featureList is known.
+var featureNumbers = parseFeatures(featureList)
 
-func parseFeatures(list string) (numbers map[string]int, first, released int) {
-	numbers = map[string]int{}
-	var ends []int
-	for line := range strings.Lines(list) {
-		if line = strings.TrimSuffix(line, "\n"); line == "" {
-			ends = append(ends, len(numbers))
-			continue
-		}
-		numbers[line] = len(numbers) + 1
+func parseFeatures(list string) map[string]int {
+	numbers := map[string]int{}
+	for i, path := range strings.Fields(list) {
+		numbers[path] = MinLevel + i + 1
 	}
-	return numbers, ends[0], ends[1]
+	return numbers
 }
 
-// KnownFeatures is how many features this version knows: see Node.Features. It grows, so ask KnowsFeature what a node can do.
-func KnownFeatures() int { return len(featureNumbers) }
+// KnownFeatures returns this version's level: see Node.Features.
+func KnownFeatures() int { return MinLevel + len(featureNumbers) }
 
-// knownFeatures returns how many features the node's version knows.
-func (n *Node) knownFeatures() int {
-	switch {
-	case n.Features > 0:
-		return n.Features
-	case n.Applied > 0 && n.ServersApplied == 0: // the member is newer than 7855c8d
-		return firstFeatures
-	}
-	return releasedFeatures
-}
-
-// KnowsFeature reports whether the node's version knows a line of features.txt.
-func (n *Node) KnowsFeature(name string) bool { return n.knownFeatures() >= featureNumbers[name] }
+// isEarlierBuild reports whether the node's level is below MinLevel. The first builds report no level, but every agent reports a version.
+func (n *Node) isEarlierBuild() bool { return n.Version != "" && n.Features < MinLevel }
 
 // IsKnownToAll reports whether every live node's version knows a line of features.txt.
 func (s *State) IsKnownToAll(feature string) bool {
@@ -62,7 +52,7 @@ func (s *State) IsKnownToAll(feature string) bool {
 
 // VersionSkew is what live nodes of older versions ignore, because they do not know it.
 type VersionSkew struct {
-	Features []string // for people: "backend.timeout of pool web"
+	Features []string // for people: "backend.timeout of pool web"; empty if the nodes are below MinLevel
 	Nodes    []*Node  // by name
 }
 
@@ -75,6 +65,9 @@ func (v *VersionSkew) Text(leader string) string {
 			nodes[i] = fmt.Sprintf("%s (%s, the leader)", n.Name, n.Version)
 		}
 	}
+	if len(v.Features) == 0 {
+		return "a build of doproxy from before aa59ee90, which may ignore changes to pools and settings, runs on " + strings.Join(nodes, ", ")
+	}
 	const most = 5
 	features := prose.List(v.Features, most)
 	return fmt.Sprintf("an older version of doproxy, which ignores %s, runs on %s", features, strings.Join(nodes, ", "))
@@ -82,6 +75,9 @@ func (v *VersionSkew) Text(leader string) string {
 
 // Fix is what a person can do about it.
 func (v *VersionSkew) Fix() string {
+	if len(v.Features) == 0 {
+		return EarlierBuildFix
+	}
 	names := make([]string, len(v.Nodes))
 	for i, n := range v.Nodes {
 		names[i] = n.Name
@@ -89,11 +85,52 @@ func (v *VersionSkew) Fix() string {
 	return "upgrade the agent on " + strings.Join(names, ", ") + " first: run `doproxy upgrade`"
 }
 
-// olderNodes returns the live nodes that do not know all features, and how many the oldest of them knows.
+// EarlierBuilds returns the live nodes that are below MinLevel, or nil if there are none. A member that is down does not count, because it
+// may have been upgraded since its last report.
+func (s *State) EarlierBuilds() *VersionSkew {
+	var nodes []*Node
+	for n := range s.Nodes.Values() {
+		if n.isEarlierBuild() {
+			nodes = append(nodes, n)
+		}
+	}
+	if len(nodes) == 0 {
+		return nil
+	}
+	slices.SortFunc(nodes, func(a, b *Node) int { return strings.Compare(a.Name, b.Name) })
+	return &VersionSkew{Nodes: nodes}
+}
+
+// ChangesConfiguration reports whether operations change the settings, create a pool, change its specification or begin its maintenance.
+// An earlier build may ignore any of that. A pool's size and progress are no part of its specification.
+func (s *State) ChangesConfiguration(ops []Op) bool {
+	return slices.ContainsFunc(ops, func(op Op) bool {
+		switch kind, names := ParseKey(op.Key); {
+		case op.Delete:
+			return false
+		case kind == SettingsKind:
+			return !bytes.Equal(encodeIfAny(s.Settings), op.Value)
+		case kind == PoolKind:
+			return configuresPool(s.Pools.Get(names[0]), op.Value)
+		}
+		return false
+	})
+}
+
+func configuresPool(before *Pool, value []byte) bool {
+	var after Pool
+	if before == nil || decodeStored(value, &after) != nil {
+		return true
+	}
+	beginsMaintenance := before.ManualMaintenance == nil && after.ManualMaintenance != nil
+	return beginsMaintenance || !bytes.Equal(encode(before.PoolSpec), encode(after.PoolSpec))
+}
+
+// olderNodes returns the live nodes that do not know all features, and the lowest level among them, which is at least MinLevel.
 func (s *State) olderNodes() (nodes []*Node, least int) {
 	least = KnownFeatures()
 	for n := range s.Nodes.Values() {
-		if known := n.knownFeatures(); known < KnownFeatures() {
+		if known := max(n.Features, MinLevel); known < KnownFeatures() {
 			nodes, least = append(nodes, n), min(least, known)
 		}
 	}
@@ -119,6 +156,9 @@ func (s *State) SkewOf(ops []Op) *VersionSkew {
 
 // Skew returns what of the inventory some live node ignores, nil if there is nothing.
 func (s *State) Skew() *VersionSkew {
+	if earlier := s.EarlierBuilds(); earlier != nil {
+		return earlier
+	}
 	nodes, least := s.olderNodes()
 	if len(nodes) == 0 {
 		return nil
@@ -127,13 +167,7 @@ func (s *State) Skew() *VersionSkew {
 }
 
 // FeaturesBeyond names the settings in use that a version which knows this many features ignores.
-func (s *State) FeaturesBeyond(known int) []string {
-	found := s.ignoredBy(known)
-	for _, feature := range append([]string{runtimeFeature, errorRateFeature}, poolDefaultFeatures...) {
-		delete(found, featureNumbers[feature]) // users cannot remove it, so it would rule out a downgrade
-	}
-	return found.texts()
-}
+func (s *State) FeaturesBeyond(known int) []string { return s.ignoredBy(known).texts() }
 
 func (s *State) ignoredBy(known int) (found ignored) {
 	add := func(kind *Kind, r Record) {
@@ -209,9 +243,9 @@ func (i *ignored) members(path, of string, known int, before, after []byte) {
 	}
 	_ = json.Unmarshal(before, &was) // nothing, or another kind of value
 	for name, value := range lists.ByKey(is) {
-		member, number := path+name, featureNumber(path+name, value)
+		member, number := path+name, featureNumbers[path+name]
 		switch {
-		case number == 0 || bytes.Equal(was[name], value):
+		case bytes.Equal(was[name], value):
 		case number > known:
 			if *i == nil {
 				*i = ignored{}
@@ -238,7 +272,7 @@ func (i ignored) by(nodes []*Node) *VersionSkew {
 	}
 	skew, newest := VersionSkew{Features: i.texts()}, slices.Max(slices.Collect(maps.Keys(i)))
 	for _, n := range nodes {
-		if n.knownFeatures() < newest {
+		if n.Features < newest {
 			skew.Nodes = append(skew.Nodes, n)
 		}
 	}
@@ -246,36 +280,16 @@ func (i ignored) by(nodes []*Node) *VersionSkew {
 	return &skew
 }
 
-// requestFeatures are those features that no file sets, in words for people.
-var requestFeatures = map[string]string{
-	"droplets/protected":       "the protection of droplet",
-	"members/silence":          "the silence of node",
-	"pools/silence":            "the silence of pool",
-	"pools/matchers":           "exact and match in the routes and redirects of pool",
-	"pools/manual_maintenance": "the maintenance of pool",
-	"pools/overrides":          "the size override of pool",
-	"pools/paused":             "the pause of pool",
-	"pools/pending_routes":     "the pending routes of pool",
-	"pools/rebalance":          "the rebalance of pool",
-	"rolling-restart/steps":    "a rolling restart of agents",
-	"rollouts/generation":      "the rollout of pool",
-	"rollouts/paused":          "the pause of the rollout of pool",
-	"rollouts/skip_guard":      "the skipped rollout guard of pool",
-
-	"site-certificates/custom":       "the custom certificate of",
-	"site-certificates/renew_number": "the requested renewal of the certificate of",
-}
-
-// featureText names a feature of a pool, a droplet or the settings.
+// featureText names a feature of the settings, or of the record with this name.
 func featureText(path, of string) string {
-	if text := requestFeatures[path]; text != "" {
-		return strings.TrimSpace(text + " " + of)
-	}
-	folder, member, _ := strings.Cut(path, "/")
-	if folder == settingsKey {
+	switch folder, member, _ := strings.Cut(path, "/"); {
+	case of == "":
 		return member
+	case folder == "pools":
+		return member + " of pool " + of
+	default:
+		return member + " of " + folder + "/" + of
 	}
-	return member + " of pool " + of
 }
 
 // lastOf returns the last name in a key, empty if it has none.

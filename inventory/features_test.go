@@ -6,14 +6,17 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
 )
 
-// TestFeatures: nodes of different versions know from features.txt what the others ignore. All that files can set is in it, and what
-// is new is at its end.
+// TestFeatures: nodes of different versions know from features.txt what the others ignore. It has all that files can set and that
+// MinLevel lacks.
 func TestFeatures(t *testing.T) {
+	known := featuresOfMinLevel(t)
 	var missing []string
 	for _, path := range slices.Concat(membersOf("pools/", reflect.TypeFor[PoolSpec]()), membersOf("settings/", reflect.TypeFor[Settings]())) {
-		if featureNumbers[path] == 0 {
+		if featureNumbers[path] == 0 && !slices.Contains(known, path) {
 			missing = append(missing, path)
 		}
 	}
@@ -47,7 +50,43 @@ func membersOf(path string, t reflect.Type) (all []string) {
 	return all
 }
 
+// pretendNewFeatures replaces features.txt for one test, which must not be parallel.
+func pretendNewFeatures(t *testing.T, paths ...string) {
+	actual := featureNumbers
+	t.Cleanup(func() { featureNumbers = actual })
+	featureNumbers = parseFeatures(strings.Join(paths, "\n"))
+}
+
+func TestFeaturesBeyond(t *testing.T) {
+	pretendNewFeatures(t, "pools/backend.timeout", "pools/template.backups")
+	st := NewState()
+	st.Pools.Set("web", &Pool{PoolSpec: PoolSpec{Name: "web", Template: Template{Backups: true}, Backend: Backend{Port: 80, Timeout: 7}}})
+
+	for level, want := range map[int][]string{
+		MinLevel:     {"backend.timeout of pool web", "template.backups of pool web"},
+		MinLevel + 1: {"template.backups of pool web"},
+		MinLevel + 2: nil,
+	} {
+		if diff := cmp.Diff(want, st.FeaturesBeyond(level)); diff != "" {
+			t.Errorf("level %d (-want +got):\n%s", level, diff)
+		}
+	}
+}
+
+func TestEarlierBuilds(t *testing.T) {
+	for level, want := range map[int]bool{0: true, MinLevel - 1: true, MinLevel: false, MinLevel + 1: false} {
+		st := NewState()
+		st.Nodes.Set("lb-1", &Node{Name: "lb-1", Version: "1", Features: level})
+		st.Members.Set("lb-2", &Member{Name: "lb-2"}) // it is down
+		if got := st.EarlierBuilds(); (got != nil) != want {
+			t.Errorf("level %d: got %+v, want an earlier build: %t", level, got, want)
+		}
+	}
+}
+
 func TestVersionSkew(t *testing.T) {
+	pretendNewFeatures(t, "droplets/protected", "pools/paused",
+		"pools/backend.sticky_cookie", "pools/backend.timeout", "pools/template.backups", "settings/ingress.max_header_kib")
 	keys := KeysOf("test")
 	pool := &Pool{PoolSpec: PoolSpec{Name: "web", Template: Template{Backups: true}, Backend: Backend{Timeout: 7}}}
 	state := NewState()
@@ -64,14 +103,14 @@ func TestVersionSkew(t *testing.T) {
 		asked, of, inventory string
 	}{
 		"all are new": {nodes: []*Node{known, {Name: "lb-4", Features: KnownFeatures() + 1}}},
-		"1a135a5 leads": {
-			nodes: []*Node{known, {Name: "lb-1", Version: "1", Applied: 9, ServersApplied: 9}},
+		"an older version leads": {
+			nodes: []*Node{known, {Name: "lb-1", Version: "1", Features: MinLevel + 2}},
 			asked: "backend.sticky_cookie of pool web, ingress.max_header_kib", of: "lb-1 (1, the leader)",
 			inventory: "backend.timeout of pool web, template.backups of pool web",
 		},
-		"7855c8d is there": {
-			nodes: []*Node{known, {Name: "lb-2", Version: "0", Applied: 9}},
-			asked: "the protection of droplet web-1, the pause of pool web, backend.sticky_cookie of pool web, ingress.max_header_kib", of: "lb-2 (0)",
+		"the oldest is there": {
+			nodes: []*Node{known, {Name: "lb-2", Version: "0", Features: MinLevel}},
+			asked: "protected of droplets/web-1, paused of pool web, backend.sticky_cookie of pool web, ingress.max_header_kib", of: "lb-2 (0)",
 			inventory: "backend.timeout of pool web, template.backups of pool web",
 		},
 	} {

@@ -153,9 +153,6 @@ func (s *State) FirewallCheckOf(p *Pool) *FirewallCheck {
 			return &s.Firewalls.Checks[i]
 		}
 	}
-	if _, known := s.olderNodes(); known < featureNumbers["settings/firewalls"] { // an older leader never checks
-		return &FirewallCheck{Pool: p.Name}
-	}
 	return nil
 }
 

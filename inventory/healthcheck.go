@@ -1,7 +1,6 @@
 package inventory
 
 import (
-	"bytes"
 	"net"
 	"net/netip"
 	"strconv"
@@ -28,25 +27,4 @@ func IsHostHeader(s string) bool {
 
 func checkHostHeader(s string) string {
 	return unless(IsHostHeader(s), "must be a host with an optional port, such as app.example.com, app.example.com:8080 or [::1]:80")
-}
-
-// featureNumber returns how many features a version must know to support this value of a member. Versions without health_protocol know
-// health_host, but reject their whole HAProxy configuration if it has a port or an IPv6 address.
-func featureNumber(member string, value []byte) int {
-	if member == "pools/backend.health_host" && bytes.ContainsRune(value, ':') {
-		member = "pools/backend.health_protocol"
-	}
-	if member == "settings/notifications.webhooks" && pagerMembers.Match(value) {
-		member += ".pagers"
-	}
-	if member == "settings/notifications.webhooks" && bytes.Contains(value, []byte(`"incidents":`)) {
-		member += ".incidents" // an older leader would send every event to the pager
-	}
-	if member == "pools/backend.access" && usesAccessExtensions(value) {
-		member += ".except" // they were released together
-	}
-	if member == "pools/members.addresses" && !hasOnlyIPv4(value) {
-		member += ".names"
-	}
-	return featureNumbers[member]
 }

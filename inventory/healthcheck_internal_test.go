@@ -13,14 +13,3 @@ func TestHostHeader(t *testing.T) {
 		}
 	}
 }
-
-func TestHealthHostWithPortNeedsNewerNodes(t *testing.T) {
-	known := featureNumbers["pools/backend.health_protocol"] - 1
-	for host, want := range map[string]int{"a.test": 0, "a.test:8080": 1} {
-		var found ignored
-		found.compare(PoolKind, "web", known, nil, []byte(`{"backend":{"health_host":"`+host+`"}}`))
-		if len(found) != want {
-			t.Errorf("%s: older nodes ignore %v", host, found)
-		}
-	}
-}

@@ -248,10 +248,9 @@ type Node struct {
 	Name    string    `json:"name"`
 	Version string    `json:"version"`
 	Started time.Time `json:"started"` // the agent
-	// Features is how many of the features that people ask for the node's version knows: see KnownFeatures. Up to 1a135a5 it is
-	// not reported.
+	// Features is the level of the node's version: see MinLevel. Up to 1a135a5 it is not reported.
 	Features int `json:"features,omitempty"`
-	// CloudFingerprint identifies the node's DigitalOcean token. It is empty for versions that do not follow rotations.
+	// CloudFingerprint identifies the node's DigitalOcean token.
 	CloudFingerprint string `json:"cloud_fingerprint,omitempty"`
 	// SSHHostKey is the machine's public host key, if it is known.
 	SSHHostKey string `json:"ssh_host_key,omitempty"`

@@ -33,11 +33,9 @@ func (s *State) ContainerOf(p *Pool, d *Droplet) *Container {
 	return p.Template.Container
 }
 
-// KeepTime returns how long a pool keeps a replaced droplet. It is zero while a node of an older version runs, because commands there
-// would wait for the deletion.
+// KeepTime returns how long a pool keeps a replaced droplet.
 func (s *State) KeepTime(p *Pool, d *Droplet) time.Duration {
-	switch _, known := s.olderNodes(); {
-	case known < featureNumbers["pools/rollout.keep_previous"]:
+	switch {
 	case p.Rollout != nil && p.Rollout.KeepPrevious != nil:
 		return time.Duration(*p.Rollout.KeepPrevious)
 	case s.ContainerOf(p, d) != nil:

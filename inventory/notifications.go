@@ -215,6 +215,3 @@ func replaceURLSecrets(text string, replace func(secret string) string) string {
 	}
 	return secret.Replace(parts[1], replace) + replace(parts[2])
 }
-
-// pagerMembers matches the JSON of webhooks that need the feature webhooks.pagers.
-var pagerMembers = regexp.MustCompile(`"(group|headers)":|"format":"(discord|ntfy|pagerduty|alertmanager)"`)

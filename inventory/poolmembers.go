@@ -2,7 +2,6 @@ package inventory
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"net/netip"
 	"reflect"
@@ -87,13 +86,6 @@ func (n *Node) listensOn(a netip.Addr, port uint16) bool {
 	return slices.Contains(n.InterfaceIPs, a) && slices.ContainsFunc(n.Binds, func(bind netip.AddrPort) bool {
 		return bind.Port() == port && (bind.Addr() == a || bind.Addr().IsUnspecified() && bind.Addr().Is4() == a.Is4())
 	})
-}
-
-// hasOnlyIPv4 reports whether the JSON of PoolMembers.Addresses has neither host names nor IPv6 addresses.
-func hasOnlyIPv4(value []byte) bool {
-	var entries []string
-	return json.Unmarshal(value, &entries) == nil &&
-		!slices.ContainsFunc(entries, func(e string) bool { return !ParseMemberAddress(e).Addr().Is4() })
 }
 
 // checkMembers validates a pool of existing servers.

@@ -21,17 +21,6 @@ func TestMemberEntries(t *testing.T) {
 	}
 }
 
-func TestMemberEntriesOnOlderNodes(t *testing.T) {
-	st := NewState()
-	st.Nodes.Set("old", &Node{Name: "old", Features: featureNumbers["pools/members.addresses.names"] - 1})
-	for entry, want := range map[string]bool{"10.0.0.6:80": false, "app.test": true, "[::1]:80": true} {
-		p := &Pool{PoolSpec: PoolSpec{Name: "web", Members: &PoolMembers{Addresses: []string{"10.0.0.5", entry}}}}
-		if skew := st.SkewOf([]Op{Overwrite(KeysOf("test"), p, 0)}); (skew != nil) != want {
-			t.Errorf("%s: %+v", entry, skew)
-		}
-	}
-}
-
 func TestMemberProblem(t *testing.T) {
 	st := NewState()
 	st.Members.Set("lb-1", &Member{Name: "lb-1", PublicIPv6: netip.MustParseAddr("2001:db8::1")})

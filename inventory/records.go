@@ -198,7 +198,7 @@ func readable(err error) error {
 // encode writes a record as one line of JSON. It panics on what JSON cannot
 // hold, a price of NaN or a year past 9999, which only a bug can bring here.
 func encode(v any) []byte {
-	value, err := marshal(storedForm(v))
+	value, err := marshal(v)
 	if err == nil {
 		if r, ok := v.(Record); ok {
 			_, unknown := r.header()

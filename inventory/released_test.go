@@ -37,18 +37,39 @@ var recordTypes = map[*Kind]Record{
 	webhookKind: new(WebhookProgress), firewallsKind: new(FirewallStatus), lastBackupKind: new(LastBackup),
 }
 
-// TestReleasedRecords: what released versions stored is read whole, and written as they read it.
+// TestReleasedRecords: what released versions stored is read whole, and written with the same members, apart from placeholders.
 func TestReleasedRecords(t *testing.T) {
 	if released.IsRecording() {
 		writeRecords(t, releasedFile(released.Newest()))
 	}
 	released.RunFixtures(t, "testdata/released/*.json", func(t *testing.T, file string) {
 		for key, value := range readObject[json.RawMessage](t, file) {
-			if got := rewritten(t, key, value); !reflect.DeepEqual(parsed(t, got), parsed(t, value)) {
+			if got := rewritten(t, key, value); !reflect.DeepEqual(parsed(t, got), withoutPlaceholders(parsed(t, value))) {
 				t.Errorf("%s is written as\n%s\nand not as\n%s", key, got, value)
 			}
 		}
 	})
+}
+
+// withoutPlaceholders returns a parsed record in which the elements below "matchers" have taken the places of their placeholders.
+func withoutPlaceholders(v any) any {
+	record, _ := v.(map[string]any)
+	matchers, _ := record["matchers"].(map[string]any)
+	for name, elements := range matchers {
+		owner := record
+		if name != "pending_routes" {
+			owner = record["backend"].(map[string]any)
+		}
+		list := owner[name].([]any)
+		for i, placeholder := range list {
+			path, _ := placeholder.(map[string]any)["path"].(string)
+			if element := elements.(map[string]any)[path]; element != nil {
+				list[i] = element
+			}
+		}
+	}
+	delete(record, "matchers")
+	return v
 }
 
 // TestFormerRecords: no member is lost of the records that clusters of version 7855c8d had in each store. TestFormerData of each store
@@ -76,13 +97,35 @@ func TestReleasedKinds(t *testing.T) {
 	released.Check(t, "testdata/released/kinds.txt", lines)
 }
 
-// TestReleasedFeatures: nodes report how many features they know, so a released feature keeps its number.
+const releasedFeaturesFile = "testdata/released/features.txt"
+
+// TestReleasedFeatures: nodes report their level, so a released feature keeps its number, and MinLevel is the level of a release.
 func TestReleasedFeatures(t *testing.T) {
 	var lines []string
+	for i, path := range featuresOfMinLevel(t) {
+		lines = append(lines, fmt.Sprintf("%03d %s", i+1, path))
+	}
 	for path, number := range featureNumbers {
 		lines = append(lines, fmt.Sprintf("%03d %s", number, path))
 	}
-	released.Check(t, "testdata/released/features.txt", lines)
+	released.Check(t, releasedFeaturesFile, lines)
+}
+
+// featuresOfMinLevel returns the features that every supported version knows, in their order.
+func featuresOfMinLevel(t *testing.T) (paths []string) {
+	t.Helper()
+	text, err := os.ReadFile(releasedFeaturesFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(string(text)) {
+		_, path, _ := strings.Cut(strings.TrimSpace(line), " ")
+		paths = append(paths, path)
+	}
+	if len(paths) < MinLevel {
+		t.Fatalf("%s has %d features, want at least MinLevel, %d", releasedFeaturesFile, len(paths), MinLevel)
+	}
+	return paths[:MinLevel]
 }
 
 // readObject returns the members of the JSON object in a file.

@@ -110,17 +110,6 @@ func TestWithMaxErrorRate(t *testing.T) {
 	}
 }
 
-func TestMaxErrorRateAllowsDowngrade(t *testing.T) {
-	st := NewState()
-	spec := st.WithMaxErrorRate(PoolSpec{Name: "web", Rollout: checksOf(RolloutCheck{Path: "/"})}, false)
-	st.Pools.Set("web", &Pool{PoolSpec: spec})
-
-	got := st.FeaturesBeyond(featureNumbers["pools/rollout.checks"] - 1)
-	if diff := cmp.Diff([]string{"rollout.checks of pool web"}, got); diff != "" {
-		t.Errorf("settings that block a downgrade (-want +got):\n%s", diff)
-	}
-}
-
 func TestStagedBackendRecordsNewChecks(t *testing.T) {
 	before := checksOf(RolloutCheck{Path: "/same"}, RolloutCheck{Path: "/changed"}, RolloutCheck{Path: "/pending"})
 	after := checksOf(RolloutCheck{"/same", "200-299"}, RolloutCheck{"/changed", "401"}, RolloutCheck{Path: "/pending"}, RolloutCheck{Path: "/added"})

@@ -1,14 +1,7 @@
 package inventory
 
-import (
-	"crypto/sha256"
-	"fmt"
-	"slices"
-)
-
-// Versions up to fb10ad2e drop the members of list elements that they do not know, when they read a pool and when they write it again.
-// That would turn "POST /" into "/". So a stored list has a placeholder for each narrowed element, with a path that no site uses, and the
-// element itself is in a member of the pool, which those versions keep.
+// Versions up to aa59ee90 store a placeholder for each element of a pool's lists that has exact or match, with a path that no site uses, and
+// the element itself in a member of the pool. Such a record stays until the pool's next write, so every later version must read it.
 
 // storedMatchers has the narrowed elements of a pool's lists, by the paths of their placeholders.
 type storedMatchers struct {
@@ -17,56 +10,13 @@ type storedMatchers struct {
 	Pending   map[string]PendingRoute `json:"pending_routes,omitempty"`
 }
 
-// storedPool is a Pool as the store has it.
+// storedPool is a Pool as the store may have it.
 type storedPool struct {
 	Pool
 	Matchers storedMatchers `json:"matchers,omitzero"`
 }
 
-// storedForm returns what is encoded for a record.
-func storedForm(record any) any {
-	switch r := record.(type) {
-	case *Pool:
-		return r.withPlaceholders()
-	case *StagedBackend: // its routes and redirects are never used, but must be valid
-		staged := *r
-		staged.Former = (&Pool{PoolSpec: PoolSpec{Backend: r.Former}}).withPlaceholders().Backend
-		return &staged
-	}
-	return record
-}
-
-func (p *Pool) withPlaceholders() *storedPool {
-	s := &storedPool{Pool: *p}
-	s.Matchers.Routes = extractNarrowed(&s.Backend.Routes, Route.HasMatcher,
-		func(r Route, path string) Route { return Route{Host: r.Host, Path: path, Split: r.Split} })
-	s.Matchers.Redirects = extractNarrowed(&s.Backend.Redirects, func(r Redirect) bool { return r.Exact },
-		func(r Redirect, path string) Redirect { return Redirect{Host: r.Host, Path: path, To: r.To} })
-	s.Matchers.Pending = extractNarrowed(&s.PendingRoutes, func(r PendingRoute) bool { return r.Matcher != "" },
-		func(r PendingRoute, path string) PendingRoute {
-			return PendingRoute{Host: r.Host, Path: path, From: r.From}
-		})
-	return s
-}
-
-// extractNarrowed replaces a list with a copy that has placeholders, and returns the elements that they stand for.
-func extractNarrowed[T any](list *[]T, isNarrowed func(T) bool, placeholder func(T, string) T) map[string]T {
-	if !slices.ContainsFunc(*list, isNarrowed) {
-		return nil
-	}
-	extracted := map[string]T{}
-	*list = slices.Clone(*list)
-	for i, element := range *list {
-		if isNarrowed(element) {
-			sum := sha256.Sum256(encode(element))
-			path := fmt.Sprintf("/.needs-newer-doproxy/%x", sum[:12])
-			extracted[path], (*list)[i] = element, placeholder(element, path)
-		}
-	}
-	return extracted
-}
-
-// decodeStored is the inverse of encoding a record's storedForm.
+// decodeStored decodes a record, and replaces the placeholders of a pool.
 func decodeStored(value []byte, r Record) error {
 	p, isPool := r.(*Pool)
 	if !isPool {

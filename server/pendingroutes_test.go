@@ -109,10 +109,6 @@ func TestPendingRoutes(t *testing.T) {
 			next.Backend.HealthPath = "/up"
 			c.apply(next)
 		}, kept},
-		"beside an older agent": {func(c *cluster) {
-			c.report(&inventory.Node{Name: "old", Version: "1", HAProxy: "running"})
-			move(c, routed("next", 1, "a.test"))
-		}, "[]"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newRoutedCluster(t)
@@ -225,8 +221,6 @@ func TestWarningsOfMovedRequests(t *testing.T) {
 			takes + "they will fail with 503 until pool next serves, because the desired size of pool web is 0"},
 		"on demand": {nil, []*pb.Pool{routed("web", 2, "b.test"), onDemand}, takes + "they will fail with 503 until pool next serves, which starts"},
 		"no pool":   {nil, []*pb.Pool{routed("web", 2, "b.test")}, "leaves requests to no pool: a.test; they will fail with 404"},
-		"an older agent": {func(c *cluster) { c.report(&inventory.Node{Name: "old", Version: "1"}) },
-			[]*pb.Pool{routed("web", 2, "b.test"), routed("next", 1, "a.test")}, takes + "they will fail with 503 until pool next serves, because an older"},
 		"a TCP port": {func(c *cluster) { c.apply(port("web", 7000)) }, []*pb.Pool{port("web", 7001), port("next", 7000)},
 			"takes requests from pool web: port 7000; they will fail until pool next serves"},
 	} {

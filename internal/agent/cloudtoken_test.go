@@ -121,9 +121,6 @@ func TestRotateTokenChecks(t *testing.T) {
 			rotateToken(t, c, token, cli.ExitUsage, want)
 		}
 		rotateToken(t, c, "no-domain-update", 0, "passed all checks", "--dry-run") // the cluster does not use DNS
-		c.PutRecord("nodes/older", `{"name":"older","version":"0.9"}`)
-		c.Skip(time.Second)
-		rotateToken(t, c, secondToken, cli.ExitRefused, "doproxy upgrade")
 		if c.State().CloudToken != nil || len(c.ExistingDroplets()) != 4 {
 			t.Errorf("the checks changed something: %v, %v", c.State().CloudToken, c.ExistingDroplets())
 		}

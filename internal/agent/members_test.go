@@ -314,7 +314,7 @@ func TestMembersRejectedRequests(t *testing.T) {
 		e.expect("apply --dry-run -f "+e.file(memberPool("new", "tag: app", "")), 0, "would be created")
 		e.apply(cli.ExitRefused, "rolled back", strings.Replace(memberPool("shop", "tag: app", ""), "8080", "81", 1))
 		e.PutRecord("nodes/old", `{"name": "old", "version": "0.9"}`)
-		e.apply(cli.ExitRefused, "ignores members of pool new", memberPool("new", "tag: app", ""))
+		e.apply(cli.ExitRefused, "before aa59ee90", memberPool("new", "tag: app", ""))
 	})
 }
 

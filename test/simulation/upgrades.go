@@ -21,7 +21,7 @@ import (
 var (
 	currentBinary = agenttest.Binary{Version: "test"}
 	nextBinary    = agenttest.Binary{Version: "next"}
-	olderBinary   = agenttest.Binary{Version: "older", MissingFeatures: 40}
+	olderBinary   = agenttest.Binary{Version: "older", MissingFeatures: inventory.KnownFeatures() - inventory.MinLevel}
 	brokenBinary  = agenttest.Binary{Version: "broken", IsBroken: true}
 )
 

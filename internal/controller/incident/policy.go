@@ -41,9 +41,6 @@ func startDelay(t inventory.EventType) time.Duration {
 // outageOf returns the outage of which a condition is one form, or "".
 func outageOf(c inventory.Condition) condition.Outage { return condition.Of(c.Type).Paging.Outage }
 
-// uidFeature is in features.txt. An older leader would resolve an incident without the cluster's UID, and so leave its alert open.
-const uidFeature = "incidents/cluster_uid"
-
 // keyOf returns the key of a condition's incident. Droplets of a pool that have the same problem share one.
 func keyOf(c inventory.Condition) string {
 	if kind := outageOf(c); kind != "" {
@@ -68,7 +65,7 @@ func newIncident(st *inventory.State, key string, c inventory.Condition, since t
 	if st.Machines != nil {
 		parameters[condition.ParameterLaunchName] = st.Machines.Cluster
 	}
-	if st.Meta != nil && st.IsKnownToAll(uidFeature) {
+	if st.Meta != nil {
 		parameters[condition.ParameterClusterUID] = st.Meta.UID
 	}
 	maps.Copy(parameters, c.Parameters)

@@ -132,23 +132,15 @@ func (c *comparison) checkCertificates(now time.Time) {
 	for _, name := range slices.Sorted(c.state.SiteCertificates.Keys()) {
 		if stored := c.state.SiteCertificates.Get(name); stored.IsValid(now) {
 			c.check("it has not loaded the TLS certificate of "+name, func(n *inventory.Node) bool {
-				if n.TriedCertificates == 0 && len(n.CertificateErrors) > 0 { // an older version: only its errors say what it lacks
-					return n.CertificateErrors[name] != ""
-				}
 				return !n.HasCertificate(name, stored.First)
 			})
 		}
 	}
 }
 
-// certificateFilesFeature is the first feature that was added after nodes began to report their certificate files.
-const certificateFilesFeature = "pools/template.project"
-
 // checkCertificateFiles accepts any file, because nodes may have different ones.
 func (c *comparison) checkCertificateFiles() {
-	if c.node.KnowsFeature(certificateFilesFeature) {
-		c.check("it has not loaded haproxy.certificate", func(n *inventory.Node) bool { return len(n.CertificateFiles) == 0 })
-	}
+	c.check("it has not loaded haproxy.certificate", func(n *inventory.Node) bool { return len(n.CertificateFiles) == 0 })
 }
 
 func (c *comparison) checkDroplets() {

@@ -72,20 +72,3 @@ func TestRejectedCertificateHidesNoOther(t *testing.T) {
 		}
 	}
 }
-
-// TestCertificateFilesOfReleasedVersions: the check covers every version that reports its certificate files.
-func TestCertificateFilesOfReleasedVersions(t *testing.T) {
-	const gap = "it has not loaded haproxy.certificate"
-	for version, test := range map[string]struct {
-		features int
-		want     string
-	}{"1a135a5d": {0, ""}, "dc785d52": {124, ""}, "fb10ad2e": {190, gap}, "f54b7f77": {222, gap}} {
-		got := gapsOf(3, 1, func(n *inventory.Node) {
-			n.Features = test.features
-			n.CertificateFiles = nil
-		})
-		if got != test.want {
-			t.Errorf("%s reports no file: got %q, want %q", version, got, test.want)
-		}
-	}
-}

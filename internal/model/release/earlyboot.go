@@ -9,16 +9,13 @@ import (
 // A Held pool boots its new droplets beside its source's, so that a deploy takes one boot. They pull the image, and start the
 // application only when the hold ends. The source gets room under the limits first.
 
-// earlyBootFeature is in features.txt. An older leader would start such a droplet before the release command.
-const earlyBootFeature = "droplets/boot.awaits_source"
-
 // BootsEarly reports whether a Held pool may have droplets of the release that it awaits.
 func BootsEarly(st *inventory.State, p *inventory.Pool) bool {
 	switch hold := HoldOf(st, p); {
 	case !p.IsAwaiting(), hold.NeedsOperator(), hold.Reason == SourceChanged, StateOf(st, p).NeedsOperator():
 		return false
 	default: // also if Follow has yet to record the end of the hold
-		return st.IsKnownToAll(earlyBootFeature)
+		return true
 	}
 }
 

@@ -10,12 +10,9 @@ import (
 // A first release has no old droplets, so its verdict undoes nothing and only decides the result of a command. Until one has passed, a
 // change that may correct it is a first release too. See inventory.FirstRelease.
 
-// firstReleaseFeature came with the version that judges first releases.
-const firstReleaseFeature = "pools/rollout.checks"
-
 // BeginFirst returns the FirstRelease of the pool that an intent creates, or nil if it is not judged.
-func BeginFirst(st *inventory.State, in Intent) *inventory.FirstRelease {
-	if !isJudgedAsFirst(in.Pool, in) || !st.IsKnownToAll(firstReleaseFeature) {
+func BeginFirst(in Intent) *inventory.FirstRelease {
+	if !isJudgedAsFirst(in.Pool, in) {
 		return nil
 	}
 	return &inventory.FirstRelease{IsPending: true}
@@ -86,12 +83,6 @@ func IsFirstWatched(st *inventory.State, p *inventory.Pool) bool {
 	return IsFirstPending(p) && slices.ContainsFunc(st.PoolDroplets(p.Name), func(d *inventory.Droplet) bool {
 		return d.Phase == inventory.Booting || d.Phase == inventory.Serving
 	})
-}
-
-// CanLeaderJudgeFirst is false while the leader has a version that would never give the verdict.
-func CanLeaderJudgeFirst(st *inventory.State) bool {
-	leader := st.Nodes.Get(st.Leader.Name)
-	return leader == nil || leader.KnowsFeature(firstReleaseFeature)
 }
 
 // FirstResult returns the verdict on a pool's current generation if that was judged as a first release, or nil. isRejected means that a

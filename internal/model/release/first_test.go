@@ -16,13 +16,4 @@ func TestOlderVersionsHaveNoFirstRelease(t *testing.T) {
 	if got := Begin(st, Intent{Pool: &next, IsRetry: true}, time.Now()).Pool.FirstRelease; got != nil {
 		t.Errorf("a stored pool gets %+v, want no first release", got)
 	}
-
-	st.Leader.Name = "lb-1"
-	st.Nodes.Set("lb-1", &inventory.Node{Name: "lb-1"})
-	if got := BeginFirst(st, Intent{Pool: old}); got != nil {
-		t.Errorf("a new pool gets %+v beside an older node, want no first release", got)
-	}
-	if CanLeaderJudgeFirst(st) {
-		t.Error("an older leader is awaited, want no wait")
-	}
 }

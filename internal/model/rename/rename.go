@@ -13,9 +13,6 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// feature is the line of features.txt from which nodes hold redirects. An older leader would never release them.
-const feature = "pools/rename.held"
-
 // Of returns a pool's rename, or nil. It ignores one that an older agent has outdated by changing the hosts.
 func Of(p *inventory.Pool) *inventory.Rename {
 	if p.Rename == nil || p.Rename.To != mainHost(&p.Backend) {
@@ -38,7 +35,7 @@ func mainHost(b *inventory.Backend) string {
 func After(st *inventory.State, next *inventory.Pool, now time.Time) *inventory.Rename {
 	current := st.Pools.Get(next.Name)
 	to := mainHost(&next.Backend)
-	if to == "" || !st.IsKnownToAll(feature) {
+	if to == "" {
 		return nil
 	}
 

@@ -2,7 +2,6 @@ package rename
 
 import (
 	"testing"
-	"time"
 
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -28,22 +27,6 @@ func TestRejects(t *testing.T) {
 	} {
 		if got := Rejects(r, c.toNew, c.toOld); got != c.want {
 			t.Errorf("%s: Rejects = %t, want %t", name, got, c.want)
-		}
-	}
-}
-
-func TestNoRedirectWaitsBesideAnOlderAgent(t *testing.T) {
-	for features, want := range map[int]bool{inventory.KnownFeatures(): true, 1: false} {
-		pool := inventory.Pool{PoolSpec: inventory.PoolSpec{Name: "web", Backend: inventory.Backend{Hosts: []string{"old.test"}}}}
-		st := &inventory.State{}
-		st.Pools.Set("web", &pool)
-		st.Droplets.Set("web-0", &inventory.Droplet{Pool: "web", Name: "web-0", Phase: inventory.Serving})
-		st.Nodes.Set("lb-1", &inventory.Node{Name: "lb-1", Features: features})
-
-		next := pool
-		next.Backend = inventory.Backend{Hosts: []string{"new.test"}, RedirectHosts: []string{"old.test"}}
-		if got := After(st, &next, time.Time{}).IsHolding(); got != want {
-			t.Errorf("with a node that knows %d features: IsHolding = %t, want %t", features, got, want)
 		}
 	}
 }

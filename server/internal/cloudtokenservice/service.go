@@ -54,11 +54,6 @@ func (s *Service) RotateCloudToken(ctx context.Context, req *pb.RotateCloudToken
 	fingerprint := inventory.CloudFingerprint(req.GetToken())
 	m := txn.For(req, "rotate the DigitalOcean token")
 	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (d txn.Decision[bool], err error) {
-		for n := range st.Nodes.Values() {
-			if n.CloudFingerprint == "" {
-				return d, olderNode(n)
-			}
-		}
 		current := st.CloudToken.Resolve(s.Tokens.CloudToken())
 		if d.Result = current != req.GetToken(); !d.Result {
 			return d, nil
@@ -74,11 +69,4 @@ func (s *Service) RotateCloudToken(ctx context.Context, req *pb.RotateCloudToken
 		return d, nil
 	})
 	return &pb.RotateCloudTokenResponse{Fingerprint: fingerprint, Changed: out.Result}, err
-}
-
-func olderNode(n *inventory.Node) error {
-	return &api.Error{
-		Code: codes.FailedPrecondition, Reason: api.ReasonVersionSkew, Claim: api.NothingChanged,
-		Message: n.Name + " runs version " + n.Version + ", which would keep the old token", Advice: "run `doproxy upgrade` first",
-	}
 }

@@ -26,12 +26,10 @@ type routePlan struct {
 	// before has the routes that are in effect, and after those that the pools declare after the change.
 	before, after []routing.Pool
 	pending       map[string][]inventory.PendingRoute // by the pool that takes the requests
-	hasOlderAgent bool                                // so that no route is pending
 }
 
-// planRoutes decides which requests stay with their pool until the pool that takes them serves. None do while an older agent runs: its
-// HAProxy would move them regardless, and as the leader it would never complete the move.
-func (e *Editor) planRoutes(st *inventory.State, next []*inventory.Pool) routePlan {
+// planRoutes decides which requests stay with their pool until the pool that takes them serves.
+func planRoutes(st *inventory.State, next []*inventory.Pool) routePlan {
 	plan := routePlan{st: st, pools: st.Pools, served: treatment.WithMovingOptions(st.Pools), before: routing.PoolsOf(st.Pools)}
 	losesRewrite := map[string]bool{}
 	for _, p := range next {
@@ -53,11 +51,8 @@ func (e *Editor) planRoutes(st *inventory.State, next []*inventory.Pool) routePl
 		isStarting := len(taker.PendingRoutes) > 0 || !plan.hasServingDroplet(to)
 		return isStarting && !taker.AcceptsRequestsEmpty() && plan.serves(from) && plan.pools.Get(from).Backend.TCPPort == 0
 	})
-	// A real pool's record would do as well, but encoding its user data takes long.
-	probe := &inventory.Pool{PoolSpec: inventory.PoolSpec{Name: noPool}, PendingRoutes: []inventory.PendingRoute{{}}}
-	plan.hasOlderAgent = len(plan.pending) > 0 && st.SkewOf([]inventory.Op{inventory.Overwrite(e.Store.Keys, probe, 0)}) != nil
 	for name, routes := range plan.pending {
-		if len(routes) > maxPendingRoutes || plan.hasOlderAgent {
+		if len(routes) > maxPendingRoutes {
 			delete(plan.pending, name)
 		}
 	}
@@ -215,7 +210,7 @@ func mayApplyTo(rule *inventory.Rule, taker *inventory.Pool) bool {
 // putPendingRoutes adds the pending routes to the transaction that writes next. That may include a pool which the request does not name,
 // such as a catch-all pool to which another one leaves a host.
 func (e *Editor) putPendingRoutes(st *inventory.State, next []*inventory.Pool, tx *inventory.Txn) {
-	plan := e.planRoutes(st, next)
+	plan := planRoutes(st, next)
 	for _, name := range slices.Sorted(plan.pools.Keys()) {
 		old, record := plan.pools.Get(name), plan.record(name)
 		if slices.Equal(old.PendingRoutes, record.PendingRoutes) && reflect.DeepEqual(old.MovingOptions, record.MovingOptions) {

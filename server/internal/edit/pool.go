@@ -272,7 +272,7 @@ func (e *Editor) newPool(ctx context.Context, st *inventory.State, w *PoolReques
 	if w.IsRestore() {
 		release.DistrustRestored(nil, next, next.Created)
 	}
-	next.FirstRelease = release.BeginFirst(st, release.Intent{Kind: w.Kind, Pool: next, SkipsGuard: w.SkipsGuard})
+	next.FirstRelease = release.BeginFirst(release.Intent{Kind: w.Kind, Pool: next, SkipsGuard: w.SkipsGuard})
 	next.SetBy = releaser.SetByAfter(ctx, nil, next)
 	w.Result.AddTo(next)
 	next, err := w.withRestoredMaintenance(ctx, next)

@@ -21,7 +21,7 @@ const noPool = "~"
 // WarnOfReroutes adds to the changed pools a warning for each pool from which they take requests, or to which they leave some. It says who
 // serves the requests meanwhile, or that they fail.
 func (e *Editor) WarnOfReroutes(changed []*pb.Pool, st *inventory.State, next ...*inventory.Pool) {
-	plan := e.planRoutes(st, next)
+	plan := planRoutes(st, next)
 	warnOfSplits(changed, st, plan.pools)
 	for _, r := range slices.Concat(routing.Reroutes(plan.before, append(plan.after, routing.Pool{Name: noPool})), plan.movedPorts()) {
 		said := prose.List(r.Requests, maxRoutesShown)
@@ -96,8 +96,6 @@ func (p routePlan) failure(r routing.Reroute) string {
 		return ""
 	case !p.serves(r.From):
 		return fmt.Sprintf("%s, because pool %s has no serving droplet either", until, r.From)
-	case to.Backend.TCPPort == 0 && p.hasOlderAgent:
-		return until + ", because an older agent cannot keep them with their pool: upgrade all nodes first"
 	}
 	return until + ": wait until it serves before you move them"
 }

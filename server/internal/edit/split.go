@@ -30,9 +30,8 @@ func holdWeights(st *inventory.State, p, next *inventory.Pool) *serving.Obstacle
 	}
 
 	isRemoved := func(pool string) bool { return current[pool] > 0 && !slices.Contains(next.SplitPools(), pool) }
-	cannotEndHold := func(n *inventory.Node) bool { return !n.KnowsFeature(holdFeature) } // as the leader
 	switch {
-	case !slices.ContainsFunc(p.SplitPools(), isRemoved) && !slices.ContainsFunc(st.SortedNodes(), cannotEndHold):
+	case !slices.ContainsFunc(p.SplitPools(), isRemoved):
 		next.Shift = &inventory.Shift{Started: time.Now().UTC(), Weights: current, Previous: current, IsHeld: true}
 		return nil
 	case serving.IsInMaintenance(next): // its clients get the maintenance page at any weights
@@ -40,9 +39,6 @@ func holdWeights(st *inventory.State, p, next *inventory.Pool) *serving.Obstacle
 	}
 	return o
 }
-
-// holdFeature is the last feature of the first version that ends holds.
-const holdFeature = "members/silence"
 
 // trafficWouldFail rejects weights that would take a site down.
 func trafficWouldFail(next *inventory.Pool, o *serving.Obstacle) error {

@@ -21,7 +21,7 @@ func withCheckRun(step change.Step, inner operation) operation {
 	var start time.Time
 	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
 		p := st.Pools.Get(step.Pool)
-		isDue := p != nil && release.IsCheckRunDue(st, p) && release.CanLeaderJudgeFirst(st)
+		isDue := p != nil && release.IsCheckRunDue(st, p)
 		if isDue && !start.IsZero() { // inner would wait again whenever the leader writes the pool
 			return describeCheckWait(p, start, now)
 		}

@@ -27,7 +27,7 @@ func awaitFirstRelease(pool string, inner operation) operation {
 	var start time.Time
 	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
 		p := st.Pools.Get(pool)
-		isBeingJudged := p != nil && release.IsFirstDue(st, p) && release.CanLeaderJudgeFirst(st)
+		isBeingJudged := p != nil && release.IsFirstDue(st, p)
 		if hasBegunToWait := !start.IsZero(); hasBegunToWait && isBeingJudged {
 			return describeFirstWait(p, start, now) // inner would wait again whenever the leader writes the pool
 		}
@@ -40,14 +40,7 @@ func awaitFirstRelease(pool string, inner operation) operation {
 			return m, next, describeFirstResult(m, st, p)
 		}
 
-		switch {
-		case !release.IsFirstDue(st, p): // as in a pause, or at zero
-			return m, next, nil
-		case !release.CanLeaderJudgeFirst(st):
-			m.Outcome = weakest(successOutcome(m), api.OutcomeUnverified)
-			m.Evidence = []*pb.Evidence{{
-				Pool: pool, Verdict: string(inventory.VerdictInconclusive), Message: "the leader's version does not judge first releases",
-			}}
+		if !release.IsFirstDue(st, p) { // as in a pause, or at zero
 			return m, next, nil
 		}
 		start = cmp.Or(start, now)

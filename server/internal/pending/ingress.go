@@ -51,14 +51,11 @@ func isPublished(name *inventory.DNSRecords) bool {
 	return name != nil && slices.ContainsFunc(name.Records, func(r inventory.DNSRecord) bool { return r.ID != 0 })
 }
 
-// settingsReportFeature is the first feature that was added after a node's applied revision began to cover the settings.
-const settingsReportFeature = "pools/template.project"
-
-// haproxyItems returns the running HAProxies that lack the settings, among the nodes that report that.
+// haproxyItems returns the running HAProxies that lack the settings.
 func haproxyItems(st *inventory.State) (items []Item) {
 	for _, name := range slices.Sorted(st.Nodes.Keys()) {
 		n := st.Nodes.Get(name)
-		if n.AppliedFor("") >= st.Settings.Mod || n.HAProxy != "running" || !n.KnowsFeature(settingsReportFeature) {
+		if n.AppliedFor("") >= st.Settings.Mod || n.HAProxy != "running" {
 			continue
 		}
 		item := Item{Text: "HAProxy on " + name, Timeout: reloadTimeout}

@@ -201,6 +201,7 @@ func changeRollout[M any](ctx context.Context, s *Service, req rolloutRequest, t
 		}
 		d.Txn, d.Event = c.txn, c.event
 		d.Operation = c.operation
+		d.IsRolloutControl = true
 		return d, s.Store.CheckCapacity(st, d.Txn.Ops)
 	})
 	return out.Result, err

@@ -15,7 +15,15 @@ import (
 
 // Check rejects a transaction that the cluster could not commit or carry out.
 func (s *Store) Check(st *inventory.State, tx inventory.Txn) error {
-	return cmp.Or(checkReadable(st, tx.Guards), checkVersionSkew(st, tx.Ops), s.checkCloud(st, tx.Ops))
+	return s.check(st, tx, false)
+}
+
+func (s *Store) check(st *inventory.State, tx inventory.Txn, isRolloutControl bool) error {
+	skew := st.SkewOf(tx.Ops)
+	if earlier := st.EarlierBuilds(); earlier != nil && !isRolloutControl && st.ChangesConfiguration(tx.Ops) {
+		skew = earlier
+	}
+	return cmp.Or(checkReadable(st, tx.Guards), checkVersionSkew(st, skew), s.checkCloud(st, tx.Ops))
 }
 
 // checkCloud rejects a change that starts to use DigitalOcean while a node without a token may lead.
@@ -32,9 +40,8 @@ func (s *Store) checkCloud(st *inventory.State, ops []inventory.Op) error {
 	return apierror.CloudRequired(nodes, added...)
 }
 
-// checkVersionSkew rejects a change that a live node of an older version would ignore.
-func checkVersionSkew(st *inventory.State, ops []inventory.Op) error {
-	skew := st.SkewOf(ops)
+// checkVersionSkew rejects a change that a live node of an older version would ignore. skew is nil if there is no such node.
+func checkVersionSkew(st *inventory.State, skew *inventory.VersionSkew) error {
 	if skew == nil {
 		return nil
 	}

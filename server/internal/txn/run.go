@@ -31,6 +31,8 @@ type Decision[A any] struct {
 	Events []*inventory.Event // further events; nil entries are skipped
 	// ReplacesUnreadable allows the transaction to overwrite quarantined records.
 	ReplacesUnreadable bool
+	// IsRolloutControl allows the transaction beside a node below inventory.MinLevel, which must block no rollback and no restart.
+	IsRolloutControl bool
 	// Operation is set by a call that starts lasting work. Run puts its name in a Result that has the field "operation".
 	Operation *Operation
 }
@@ -96,7 +98,7 @@ func (r runner[A]) attempt(ctx context.Context, try int) (Outcome[A], error) {
 
 	d, err := r.decide(st)
 	if err == nil && !d.ReplacesUnreadable {
-		err = r.store.Check(st, d.Txn)
+		err = r.store.check(st, d.Txn, d.IsRolloutControl)
 	}
 	if err != nil && !isCaughtUp {
 		return none, errRetry // the mirror may lack what the request depends on
