@@ -102,25 +102,10 @@ func StageBackend(st *State, next *Pool, now time.Time) *StagedBackend {
 		staged.Node = st.SortedNodes()[0].Name
 		return &staged
 	}
-	if !canStage(st) && !awaitsFirewall || isSameBackend(staged.Former, next.Backend) {
+	if st.Nodes.Len() <= 1 && !awaitsFirewall || isSameBackend(staged.Former, next.Backend) {
 		return nil
 	}
 	return &staged
-}
-
-// canStage says whether there is more than one node that reports. All must run the same version of doproxy: an earlier one
-// does not know of staged changes.
-func canStage(st *State) bool {
-	version := ""
-	for n := range st.Nodes.Values() {
-		if version == "" {
-			version = n.Version
-		}
-		if n.Version != version {
-			return false
-		}
-	}
-	return st.Nodes.Len() > 1
 }
 
 // PoolsOf returns the pools as a node's HAProxy is to have them: with their former backends where a change is staged and

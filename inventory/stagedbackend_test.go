@@ -41,7 +41,7 @@ func TestStageBackend(t *testing.T) {
 		{name: "maintenance", state: stagingState(old, nil, "1", "1"), next: Backend{Port: 80, Maintenance: &Maintenance{Enabled: true}}},
 		{name: "one node", state: stagingState(old, nil, "1"), next: Backend{Port: 80, Balance: "leastconn"}},
 		{name: "one node and a probe", state: stagingState(old, nil, "1"), next: next, former: 80, node: "lb-1"},
-		{name: "two versions", state: stagingState(old, nil, "1", "2"), next: next},
+		{name: "two versions", state: stagingState(old, nil, "1", "2"), next: next, former: 80},
 		{name: "a further change", state: stagingState(next, pending, "1", "1"), next: later, former: 80, node: "lb-2", mod: 7},
 		{name: "nothing new meanwhile", state: stagingState(next, pending, "1", "1"), next: next, former: 80, node: "lb-2", mod: 7, isSameAs: pending},
 		{name: "back again meanwhile", state: stagingState(next, pending, "1", "1"), next: old},
