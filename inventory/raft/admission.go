@@ -40,13 +40,6 @@ func (r *replica) createToken(ctx context.Context, t pki.Token) error {
 	if leading := r.term.Load(); leading != nil {
 		return leading.admin.CreateToken(ctx, r.id.ID, t.ID, record)
 	}
-	if r.registry.HasAuthority() { // the leader may run a version that has no call for it
-		ops, err := r.registry.PutToken(t.ID, record, time.Now())
-		if err == nil {
-			_, err = r.node.Commit(ctx, inventory.Txn{Ops: ops})
-		}
-		return err
-	}
 	_, _, err := callLeader(ctx, r, func(ctx context.Context, leader storev1.MemberServiceClient) (*storev1.CreateTokenResponse, error) {
 		return leader.CreateToken(ctx, &storev1.CreateTokenRequest{Id: t.ID, Token: record})
 	})

@@ -20,7 +20,7 @@ func (r *Registry) CheckCommand(c *storev1.Command) error {
 		}
 	case *storev1.Command_Txn:
 		for _, op := range kind.Txn.GetOps() {
-			if strings.HasPrefix(op.GetKey(), systemPrefix) && !r.isOpenToEarlier(op.Key) {
+			if strings.HasPrefix(op.GetKey(), systemPrefix) {
 				return inventory.Refuse("members may not change %s", op.Key)
 			}
 		}
@@ -34,10 +34,4 @@ func (r *Registry) CheckCommand(c *storev1.Command) error {
 		return inventory.Refuse("%s", err)
 	}
 	return nil
-}
-
-// isOpenToEarlier says whether members of an earlier version write a key by themselves: they
-// make tokens and admit nodes so.
-func (r *Registry) isOpenToEarlier(key string) bool {
-	return r.HasAuthority() && (strings.HasPrefix(key, tokenPrefix) || strings.HasPrefix(key, memberPrefix))
 }
