@@ -23,13 +23,20 @@ const maxNamedFeatures = 20
 // compare implements StepCompare. With force, an agent that does not respond is no obstacle, because the downgrade may be its repair.
 func (h *host) compare(ctx context.Context, force bool) (Report, error) {
 	to, err := formatsOf(ctx, h.file(binaryName))
-	if err != nil {
+	installed := CurrentFormats()
+	if err := cmp.Or(err, checkLevels(installed, to)); err != nil {
 		return Report{}, err
 	}
-	if order := cmp.Compare(to.Features, CurrentFormats().Features); order >= 0 {
+
+	order := to.compare(installed)
+	if order == 0 {
 		built := commitTime(h.file(binaryName))
-		return Report{Older: order == 0 && !built.IsZero() && built.Before(commitTime(installedProgram))}, nil
+		return Report{Older: !built.IsZero() && built.Before(commitTime(installedProgram))}, nil
 	}
+	if to.Features >= installed.Features { // it ignores no setting
+		return Report{Older: order < 0}, nil
+	}
+
 	var store *pb.Store
 	err = h.call(ctx, func(ctx context.Context, c *client.Client) (err error) {
 		store, err = c.GetStore(ctx, &pb.GetStoreRequest{KnownFeatures: int32(to.Features)})

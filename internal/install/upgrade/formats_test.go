@@ -30,8 +30,8 @@ func TestCanRead(t *testing.T) {
 	for _, c := range []struct {
 		written        Formats
 		usesRaft, want bool
-	}{{Formats{1, 1, 0}, true, true}, {Formats{3, 2, 0}, false, false}, {Formats{2, 3, 0}, true, false}, {Formats{2, 3, 0}, false, true}} {
-		if got := (Formats{2, 2, 0}).canRead(c.written, c.usesRaft); got != c.want {
+	}{{Formats{1, 1, 0, 0}, true, true}, {Formats{3, 2, 0, 0}, false, false}, {Formats{2, 3, 0, 0}, true, false}, {Formats{2, 3, 0, 0}, false, true}} {
+		if got := (Formats{2, 2, 0, 0}).canRead(c.written, c.usesRaft); got != c.want {
 			t.Errorf("%+v: got %t", c, got)
 		}
 	}

@@ -100,7 +100,7 @@ func (h *host) Report(ctx context.Context) (r Report, err error) {
 	}
 	from, errFrom := formatsOf(ctx, previous)
 	to, errTo := formatsOf(ctx, h.file(binaryName))
-	if err := cmp.Or(errFrom, errTo); err != nil {
+	if err := cmp.Or(errFrom, errTo, checkLevels(from, to)); err != nil {
 		return r, err
 	}
 	if !to.canRead(from, h.cfg.Raft != nil) {
@@ -113,9 +113,6 @@ func (h *host) Report(ctx context.Context) (r Report, err error) {
 func (h *host) Check(ctx context.Context) error {
 	if isPackaged() && !exists(h.file(packageName)) && !haveSameContent(h.file(binaryName), installedProgram) {
 		return errors.New("doproxy is installed as a package: pass the release's .deb file")
-	}
-	if help, _ := run(ctx, h.file(binaryName), "node", "upgrade", "--help"); !strings.Contains(help, "node upgrade") {
-		return errors.New("this version is too old for the installed systemd units: see `doproxy help docs/upgrading.md#update-systemd-units`")
 	}
 	if haveSameContent(h.file(binaryName), "/proc/self/exe") {
 		return nil // Install has loaded the configuration

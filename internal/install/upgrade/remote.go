@@ -44,12 +44,7 @@ func (r *Remote) Run(ctx context.Context, n *pb.Node, step Step, progress func(s
 		return r.AsRoot(ctx, r.Login.HostOf(n), input, progress, append(script, args...)...)
 	}
 	if step == StepCheck {
-		state, err := stage(nil, "probe")
-		if err == nil && bytes.HasSuffix(state, []byte("missing\n")) {
-			progress(fmt.Sprintf("uploading %d MB", len(release.data)/1e6))
-			_, err = stage(release.data, "receive")
-		}
-		if err != nil {
+		if err := upload(stage, release, progress); err != nil {
 			return report, err
 		}
 	}
@@ -64,6 +59,29 @@ func (r *Remote) Run(ctx context.Context, n *pb.Node, step Step, progress func(s
 		report.Older = compared.Older
 	}
 	return report, err
+}
+
+// upload gives a node the release, unless it has it. It then checks the levels, because the installer of an earlier build would not.
+func upload(stage func(input []byte, args ...string) ([]byte, error), release *Release, progress func(string)) error {
+	state, err := stage(nil, "probe")
+	if err == nil && bytes.HasSuffix(state, []byte("missing\n")) {
+		progress(fmt.Sprintf("uploading %d MB", len(release.data)/1e6))
+		_, err = stage(release.data, "receive")
+	}
+	if err != nil {
+		return err
+	}
+
+	out, err := stage(nil, "formats")
+	if err != nil {
+		return err
+	}
+	var formats struct{ Installed, Release Formats }
+	start := max(0, bytes.LastIndex(out, []byte(`{"installed"`))) // login scripts may print before it
+	if err := json.Unmarshal(out[start:], &formats); err != nil {
+		return fmt.Errorf("reading the formats of the binaries: %w", err)
+	}
+	return checkLevels(formats.Installed, formats.Release)
 }
 
 // AsRoot runs a command as root, through sudo for other users, and returns its standard output.

@@ -1,6 +1,6 @@
 # Runs as root on a node, which may have any version. It receives a release, and starts the installer from it.
 #
-#   stage.sh DIRECTORY FILE MACHINE probe|receive|STEP [ARGUMENT]...
+#   stage.sh DIRECTORY FILE MACHINE probe|receive|formats|STEP [ARGUMENT]...
 #
 # DIRECTORY is named after the SHA-256 of FILE. The agent has no access to it.
 set -eu
@@ -13,6 +13,8 @@ fail() {
 	exit 1
 }
 matches() { [ -f "$1" ] && [ "$(sha256sum <"$1" | cut -d ' ' -f 1)" = "${dir##*/}" ]; }
+# The first builds lack the command, and exit with 2.
+formats() { "$1" node install formats 2>/dev/null || { [ $? = 2 ] && echo '{}'; } || fail "$1 does not run"; }
 
 case $1 in
 probe)
@@ -38,20 +40,17 @@ receive)
 	sync -f "$dir"
 	mv "$part/file" "$file"
 	;;
+formats)
+	"$dir/doproxy" version --client >/dev/null || fail "the binary does not run on this node"
+	installed=$(formats /usr/bin/doproxy)
+	release=$(formats "$dir/doproxy")
+	echo "{\"installed\": $installed, \"release\": $release}"
+	;;
 compare)
-	if /usr/bin/doproxy node install formats 2>/dev/null | grep -q '"features"'; then exec /usr/bin/doproxy node install --directory "$dir" "$@"; fi
-	echo '{}'
+	exec /usr/bin/doproxy node install --directory "$dir" "$@"
 	;;
 *)
 	[ -f "$file" ] || fail "another upgrade has removed the uploaded file"
-	"$dir/doproxy" version --client >/dev/null || fail "the binary does not run on this node"
-	# After a downgrade to a version without the installer, the previous binary provides it.
-	for installer in "$dir/doproxy" /usr/bin/doproxy "$dir/previous"; do
-		if "$installer" node install formats >/dev/null 2>&1; then exec "$installer" node install --directory "$dir" "$@"; fi
-	done
-	cmp -s "$dir/doproxy" /usr/bin/doproxy || fail "both versions predate 'doproxy upgrade': pass a newer release"
-	cmp -s /usr/bin/doproxy "/proc/$(systemctl show --property MainPID --value doproxy)/exe" ||
-		fail "this version is installed but not running: run 'doproxy node restart --all'"
-	echo "{\"version\": \"$("$dir/doproxy" version --client | cut -d ' ' -f 2)\", \"running\": true}"
+	exec "$dir/doproxy" node install --directory "$dir" "$@"
 	;;
 esac

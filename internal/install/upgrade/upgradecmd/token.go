@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/doproxy/doproxy/internal/cli/clierr"
 	"github.com/doproxy/doproxy/internal/cli/output"
@@ -53,9 +51,6 @@ Nodes that are down switch when they return.`,
 			return clierr.Usagef("no token was given: enter it at the prompt, or pass it on standard input")
 		}
 		res, err := s.RotateCloudToken(s.Ctx, req)
-		if status.Code(err) == codes.Unimplemented {
-			return s.Fail(err, "run `doproxy upgrade` first")
-		}
 		if err != nil {
 			return err
 		}
