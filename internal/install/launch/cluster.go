@@ -88,8 +88,8 @@ func statusOf(ctx context.Context, r dialer) *pb.GetStatusResponse {
 }
 
 // foundFlags are for the machine that begins the cluster. Other clusters in the account are no obstacle, since checkNotExisting has ruled
-// out this one, and awaitPools waits for the pools once all machines have joined. An older --program does not have the flags.
-const foundFlags = " $(/usr/bin/doproxy setup --help | grep -q -e --no-wait && echo --force --no-wait)"
+// out this one, and awaitPools waits for the pools once all machines have joined.
+const foundFlags = " --force --no-wait"
 
 // join has another machine join the cluster of a member.
 func (l *launcher) join(ctx context.Context, r, member *provision.Remote) error {

@@ -8,13 +8,11 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/internal/model/etcdrepair"
 	"github.com/doproxy/doproxy/internal/remote/etcdhost"
-	"github.com/doproxy/doproxy/internal/remote/provision"
 )
 
 const etcdPlace = "etcd"
@@ -108,23 +106,12 @@ func (c *etcdCluster) install(ctx context.Context) error {
 	c.steps.Set(etcdPlace, "installing")
 	versions := make([]string, len(c.hosts))
 	if err := onEachHost(c.hosts, func(i int, h etcdhost.Host) (err error) {
-		if err := checkProgramKnowsEtcd(ctx, h.Remote); err != nil {
-			return err
-		}
 		versions[i], err = h.Install(ctx)
 		return err
 	}); err != nil {
 		return err
 	}
 	return checkEtcdVersions(c.hosts, versions)
-}
-
-func checkProgramKnowsEtcd(ctx context.Context, r *provision.Remote) error {
-	help, err := r.Run(ctx, "/usr/bin/doproxy launch --help || true", nil, nil)
-	if err == nil && !strings.Contains(help, "--store") {
-		return refused("the version of doproxy on "+r.Name+" is too old for --store etcd", "omit --program")
-	}
-	return err
 }
 
 // checkEtcdVersions rejects hosts with different minor versions, and versions that cannot recover a lost quorum.

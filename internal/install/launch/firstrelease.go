@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/doproxy/doproxy/api"
@@ -48,8 +47,6 @@ func (w *waiter) awaitVerdict(ctx context.Context, p *pb.Pool) error {
 		}
 	})
 	switch {
-	case status.Code(err) == codes.Unimplemented: // an older --program
-		return nil
 	case client.ReasonOf(err) == api.ReasonOperationStopped:
 		w.steps.Failed(place, "failed")
 		cause := errors.New(output.Sanitize(status.Convert(err).Message()))

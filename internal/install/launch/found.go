@@ -6,8 +6,6 @@ import (
 	"crypto/rand"
 	"fmt"
 	"net/netip"
-	"slices"
-	"strings"
 
 	"github.com/doproxy/doproxy/internal/remote/provision"
 )
@@ -19,19 +17,13 @@ func (l *launcher) found(ctx context.Context, r *provision.Remote) error {
 		addresses = append(addresses, address)
 	}
 	shared := *l.shared
-	out, _ := r.Run(ctx, "/usr/bin/doproxy launch --help | grep -q -e --project || echo older", nil, nil)
-	if !l.rebuilds && !strings.Contains(out, "older") { // a rebuilt cluster gets its setting from the backup
+	if !l.rebuilds { // a rebuilt cluster gets its setting from the backup
 		shared.Settings.Firewalls = l.firewallSettings()
 	}
 	if l.hasEtcd {
 		shared.UseEtcd(l.etcd.settings())
 	}
 	text, err := shared.YAML(l.template.SSHKeys, addresses...)
-	if out, _ := r.Run(ctx, "/usr/bin/doproxy apply --help | grep -q -e --yes || echo older", nil, nil); strings.Contains(out, "older") {
-		older := *l.shared // an older --program rejects pinned_ips and defaults
-		older.Settings.Ingress.ReservedIPs = slices.Concat(older.Settings.Ingress.ReservedIPs, addresses)
-		text, err = older.YAML(nil)
-	}
 	if err != nil {
 		return err
 	}

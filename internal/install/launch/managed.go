@@ -87,12 +87,7 @@ func (l *launcher) handOver(ctx context.Context, member *provision.Remote) error
 	settings := *known.LoadBalancers
 	settings.Count, settings.Region, settings.Size, settings.Image = known.Nodes, t.Region, t.Size, t.Image
 	settings.SSHKeys = l.keysToStore()
-	err := l.writeSettings(ctx, member, &settings)
-	if isUnknownSetting(err) {
-		l.steps.Done("replacement", "manual: this version of doproxy does not replace lost load balancers")
-		return l.folder.change(func(r *record) { r.LoadBalancers = nil })
-	}
-	return err
+	return l.writeSettings(ctx, member, &settings)
 }
 
 // storeLoginKey gives a cluster that an older version has launched the key for its future load balancers, as a new cluster has it.
@@ -106,16 +101,10 @@ func (l *launcher) storeLoginKey(ctx context.Context, member *provision.Remote) 
 	switch {
 	case err == nil:
 		l.steps.Done("SSH key", "stored in defaults.ssh_keys, for new droplets")
-	case !isUnknownSetting(err) && client.ReasonOf(err) != api.ReasonVersionSkew:
+	case client.ReasonOf(err) != api.ReasonVersionSkew:
 		return fmt.Errorf("setting defaults.ssh_keys: %w", err)
 	}
 	return nil
-}
-
-// isUnknownSetting reports whether a node is too old for a setting.
-func isUnknownSetting(err error) bool {
-	rejected, ok := errors.AsType[*client.Error](err)
-	return ok && (rejected.Code() == codes.Unimplemented || strings.Contains(rejected.Error(), "update_mask"))
 }
 
 // carryOutManaged is the rest of carryOut for a managed cluster.

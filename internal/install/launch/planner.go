@@ -48,7 +48,7 @@ func (pl *planner) prepare(ctx context.Context, q *request) error {
 		q.size, q.image = cmp.Or(q.size, fromFile.Size), cmp.Or(q.image, fromFile.Image)
 	}
 	w := pl.spec
-	w.name, w.nodes, w.adminFrom, w.ports = q.name, q.nodes, q.adminFrom, pl.clientPorts(q)
+	w.name, w.nodes, w.adminFrom, w.ports = q.name, q.nodes, q.adminFrom, pl.clientPorts()
 	w.project = q.project
 	w.template = inventory.Template{Tags: []string{tagOf(q.name)}, IPv6: true}
 	if err := pl.chooseTemplate(q); err != nil {

@@ -20,8 +20,8 @@ func (w *spec) firewallSettings() *inventory.FirewallSettings {
 }
 
 // clientPorts returns the ports that launch opens. A new cluster's leader opens those of TCP pools, so that it may also close them.
-func (pl *planner) clientPorts(q *request) []int {
-	if pl.folder.read().UID != "" || !*pl.firewallSettings().Managed || q.program != "" { // another program may be too old for that
+func (pl *planner) clientPorts() []int {
+	if pl.folder.read().UID != "" || !*pl.firewallSettings().Managed {
 		return pl.shared.Ports()
 	}
 	return slices.DeleteFunc(pl.shared.Ports(), func(port int) bool {

@@ -1,6 +1,7 @@
 package launch
 
 import (
+	"bytes"
 	"context"
 	"os"
 	"path"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/doproxy/doproxy/internal/install/bundle"
 	"github.com/doproxy/doproxy/internal/remote/provision"
+	"github.com/doproxy/doproxy/inventory"
 )
 
 // loadProgram reads the binary that droplets are to run. The default is this version's.
@@ -31,7 +33,24 @@ func loadProgram(file string) (*provision.Program, error) {
 	if p.Machine == "" {
 		return nil, misused(file+" is built for another processor, but droplets are "+bundle.Machine, fix)
 	}
+	if isEarlierBuild(data) {
+		return nil, refused(file+" is a build of doproxy from before aa59ee90, which this version cannot launch",
+			"omit --program, or pass aa59ee90 or a newer release", "if a cluster runs this build, "+inventory.EarlierBuildFix)
+	}
 	return p, nil
+}
+
+// These texts identify a binary, which cannot be asked because it may be for another system. They are variables so that the compiler
+// stores them whole.
+var (
+	mainPackage = []byte("github.com/doproxy/doproxy/cmd/doproxy")
+	// releaseMark is a feature that aa59ee90 was the first to list. Later builds have it through this variable, so it must never change.
+	releaseMark = []byte("pools/rename.held")
+)
+
+// isEarlierBuild reports whether a binary is a doproxy from before aa59ee90.
+func isEarlierBuild(binary []byte) bool {
+	return bytes.Contains(binary, mainPackage) && !bytes.Contains(binary, releaseMark)
 }
 
 // chooseProgram decides what new load balancers run without --program: the cluster's version or, if no node survives, this one.

@@ -26,7 +26,7 @@ func (y yes) Read(p []byte) (int, error) {
 }
 
 // TestTutorialTranscript records the tutorial's first and last command. Package test/transcript has those in between.
-// The machines are models without an agent, so the rows "replacement" and "store" differ from those of a real cluster.
+// The machines are models without an agent, so the row "store" differs from that of a real cluster.
 func TestTutorialTranscript(t *testing.T) {
 	w := newWorld(t, dosim.Options{}.AsNewAccount())
 	server := httptest.NewServer(registrysim.New(80))

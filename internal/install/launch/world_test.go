@@ -27,7 +27,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"go.yaml.in/yaml/v4"
 	"golang.org/x/crypto/ssh"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -669,13 +668,13 @@ func (f *fakeCluster) GetStatus(context.Context, *doproxyv1.GetStatusRequest) (*
 	return status, nil
 }
 
-// UpdateSettings responds as a version without load_balancers does, so that launch itself replaces the load balancers.
+// UpdateSettings accepts load_balancers but leaves it disabled, so that launch itself replaces the load balancers.
 func (f *fakeCluster) UpdateSettings(_ context.Context, req *doproxyv1.UpdateSettingsRequest) (*doproxyv1.Settings, error) {
 	if keys := req.GetSettings().GetDefaults().GetSshKeys(); len(keys) > 0 {
 		f.s.edit(func() { f.s.settings = req.GetSettings() })
 		return req.GetSettings(), nil
 	}
-	return nil, grpcstatus.Error(codes.InvalidArgument, "update_mask: unknown field")
+	return &doproxyv1.Settings{LoadBalancers: &doproxyv1.LoadBalancers{Disabled: true}}, nil
 }
 
 // Rebuild gives a new cluster the uid of the lost one.
