@@ -90,6 +90,45 @@ func TestCommandsFollowTheirOperation(t *testing.T) {
 	}
 }
 
+// An unchanged file is sent too, because an earlier run may have stored a change that is not in effect yet.
+func TestUnchangedFileIsAwaited(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "pools.yml")
+	text := `pools: [{name: web, desired: 3, template: {region: nyc3, size: s-1vcpu-1gb, image: ubuntu-24-04-x64, user_data: "#cloud-config\npackages: [nginx]\n"}}]`
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	lacksDroplet := func(f *fake) { f.pools[0].Desired = proto.Int32(3) }
+
+	for _, args := range [][]string{{"apply", "--ask", file}, {"restore", file}} {
+		t.Run(args[0], func(t *testing.T) {
+			got, f := changeCase{args: args, prepare: lacksDroplet}.run(t, false)
+			if got.exit != ExitTimeout || !strings.Contains(got.out, "Nothing to "+args[0]) {
+				t.Errorf("got %+v, want nothing to %s, and a wait that times out", got, args[0])
+			}
+			if named, present := f.watchedChanges(); named == 0 || present > 0 {
+				t.Errorf("got %d watches of the change and %d of the present state, want only the former", named, present)
+			}
+
+			req := requested(f, func(m *pb.ApplyRequest) bool { return !m.GetValidateOnly() })
+			if req.GetEtag() != "p1" {
+				t.Fatalf("got the etag %q, want the previewed p1", req.GetEtag())
+			}
+			if req.GetPool().Desired != nil {
+				t.Errorf("got the size %d, want none: it would confirm a scale-in without a prompt", req.GetPool().GetDesired())
+			}
+			if got, want := req.GetAwaitServingOnly(), args[0] == "restore"; got != want {
+				t.Errorf("await_serving_only: got %t, want %t", got, want)
+			}
+		})
+		t.Run(args[0]+" --no-wait", func(t *testing.T) {
+			_, f := changeCase{args: append(args, "--no-wait"), prepare: lacksDroplet}.run(t, false)
+			if req := requested(f, func(m *pb.ApplyRequest) bool { return !m.GetValidateOnly() }); req != nil {
+				t.Errorf("got the request %v, want only a dry run", req)
+			}
+		})
+	}
+}
+
 func TestOlderAgentGivesTheSameResult(t *testing.T) {
 	for name, c := range changeCases(t) {
 		t.Run(name, func(t *testing.T) {

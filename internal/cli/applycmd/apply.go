@@ -2,7 +2,6 @@ package applycmd
 
 import (
 	"os"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -12,7 +11,6 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/progress"
 	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/config"
-	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
 // applyOptions are the flags of apply.
@@ -153,18 +151,14 @@ func (a *fileApply) apply(previewed applyResult) (applyResult, error) {
 	return done, a.withLine(a.await(done))
 }
 
-// awaitUnchanged waits for a file whose preview has no changes. A file with checks is still sent, conditional on the previewed etags,
-// because only that repeats the checks that have failed.
+// awaitUnchanged waits for a file whose preview has no changes.
 func (a *fileApply) awaitUnchanged(previewed applyResult) (applyResult, error) {
 	a.s.Print("Nothing to apply: the cluster already matches " + output.Sanitize(a.opts.file) + ".\n")
-	hasChecks := func(req *doproxyv1.ApplyRequest) bool { return len(req.GetPool().GetRollout().GetChecks()) > 0 }
-	repeatsChecks := a.opts.wait() && slices.ContainsFunc(a.reqs, hasChecks)
-	if !repeatsChecks {
-		return previewed, a.await(previewed)
+	if !a.opts.wait() {
+		return previewed, nil
 	}
 
-	a.requireEtags(previewed.etags)
-	done, err := applyAll(a.s, a.reqs, false)
+	done, err := a.sendUnchanged(previewed)
 	if err != nil {
 		return done, err
 	}

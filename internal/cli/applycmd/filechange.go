@@ -111,6 +111,19 @@ func (f *fileChange) send(etags map[string]string) (applyResult, error) {
 	return applyAll(f.s, f.reqs, false)
 }
 
+// sendUnchanged sends a file whose preview has no changes, to get an operation: an earlier change may not be in effect yet, or may have
+// failed. The user has confirmed nothing, so it leaves out the sizes, which would release the droplets that the scale-in guard holds.
+func (f *fileChange) sendUnchanged(previewed applyResult) (applyResult, error) {
+	for _, req := range f.reqs {
+		if p := req.GetPool(); p != nil {
+			p.Desired = nil
+		}
+	}
+
+	f.requireEtags(previewed.etags)
+	return applyAll(f.s, f.reqs, false)
+}
+
 // requireEtags makes each request conditional on the etag of its object, if there is one.
 func (f *fileChange) requireEtags(etags map[string]string) {
 	for _, req := range f.reqs {

@@ -76,8 +76,7 @@ func restoreFile(s *session.Session, opts *restoreOptions) error {
 	switch {
 	case opts.dryRun:
 	case !hasWork:
-		s.Print("Nothing to restore: the cluster already matches " + output.Sanitize(opts.file) + ".\n")
-		err = r.await(previewed)
+		done, err = r.awaitUnchanged(previewed)
 	default:
 		done, err = r.restore(previewed, hasNewSecrets)
 	}
@@ -146,6 +145,21 @@ func (r *fileRestore) restore(previewed applyResult, hasNewSecrets bool) (applyR
 	return done, r.withLine(r.await(done))
 }
 
+// awaitUnchanged waits for a backup whose preview has no changes.
+func (r *fileRestore) awaitUnchanged(previewed applyResult) (applyResult, error) {
+	r.s.Print("Nothing to restore: the cluster already matches " + output.Sanitize(r.opts.file) + ".\n")
+	if !r.opts.wait() {
+		return previewed, nil
+	}
+
+	r.awaitServingOnly()
+	done, err := r.sendUnchanged(previewed)
+	if err != nil {
+		return done, err
+	}
+	return done, r.await(done)
+}
+
 // requestSteps asks the agent for the steps of a restore where from_backup does not. It returns false if the agent is too old for that,
 // and would plan those of an apply.
 func (r *fileRestore) requestSteps(previewed applyResult) (isOperationUsable bool) {
@@ -158,10 +172,15 @@ func (r *fileRestore) requestSteps(previewed applyResult) (isOperationUsable boo
 		return false
 	}
 
+	r.awaitServingOnly()
+	return true
+}
+
+// awaitServingOnly asks for steps without the verdicts that an apply gets.
+func (r *fileRestore) awaitServingOnly() {
 	for _, req := range r.reqs {
 		req.AwaitServingOnly = req.GetPool() != nil
 	}
-	return true
 }
 
 // await waits until the cluster serves the backup's pools, settings and custom certificates, unless --no-wait is set.
