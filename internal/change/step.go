@@ -1,7 +1,6 @@
 // Package change says what a change must wait for before it has succeeded, as a list of steps. It does no I/O.
 //
-// The API stores the steps with the change, and follows them as one operation. The CLI only follows them itself if it has no such
-// operation, as with an older agent, which is why the rules read the API's messages. See docs/designs/0018-one-operation-per-change.md.
+// The API stores the steps with the change, and follows them as one operation. See docs/designs/0018-one-operation-per-change.md.
 package change
 
 import (

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
@@ -33,10 +32,9 @@ type changeCase struct {
 	exit    int
 }
 
-func (c changeCase) run(t *testing.T, isOlderAgent bool) (got result, f *fake) {
+func (c changeCase) run(t *testing.T) (got result, f *fake) {
 	inSimulatedTime(t, func(t *testing.T, b *bench) {
 		f = b.fake
-		f.returnsNoOperations = isOlderAgent
 		f.rollout.answer = rollingOut("progressing", 0)
 		f.rollout.course = []*pb.WatchRolloutResponse{watched(rollingOut("progressing", 7)), watched(rollingOut("complete", 10))}
 		if c.prepare != nil {
@@ -79,7 +77,7 @@ func changeCases(t *testing.T) map[string]changeCase {
 func TestCommandsFollowTheirOperation(t *testing.T) {
 	for name, c := range changeCases(t) {
 		t.Run(name, func(t *testing.T) {
-			got, f := c.run(t, false)
+			got, f := c.run(t)
 			if got.exit != c.exit {
 				t.Errorf("exit code %d, want %d\n%s%s", got.exit, c.exit, got.out, got.err)
 			}
@@ -101,7 +99,7 @@ func TestUnchangedFileIsAwaited(t *testing.T) {
 
 	for _, args := range [][]string{{"apply", "--ask", file}, {"restore", file}} {
 		t.Run(args[0], func(t *testing.T) {
-			got, f := changeCase{args: args, prepare: lacksDroplet}.run(t, false)
+			got, f := changeCase{args: args, prepare: lacksDroplet}.run(t)
 			if got.exit != ExitTimeout || !strings.Contains(got.out, "Nothing to "+args[0]) {
 				t.Errorf("got %+v, want nothing to %s, and a wait that times out", got, args[0])
 			}
@@ -121,7 +119,7 @@ func TestUnchangedFileIsAwaited(t *testing.T) {
 			}
 		})
 		t.Run(args[0]+" --no-wait", func(t *testing.T) {
-			_, f := changeCase{args: append(args, "--no-wait"), prepare: lacksDroplet}.run(t, false)
+			_, f := changeCase{args: append(args, "--no-wait"), prepare: lacksDroplet}.run(t)
 			if req := requested(f, func(m *pb.ApplyRequest) bool { return !m.GetValidateOnly() }); req != nil {
 				t.Errorf("got the request %v, want only a dry run", req)
 			}
@@ -129,32 +127,7 @@ func TestUnchangedFileIsAwaited(t *testing.T) {
 	}
 }
 
-func TestOlderAgentGivesTheSameResult(t *testing.T) {
-	for name, c := range changeCases(t) {
-		t.Run(name, func(t *testing.T) {
-			want, _ := c.run(t, false)
-			got, _ := c.run(t, true)
-			if diff := cmp.Diff(want, got, cmp.AllowUnexported(result{})); diff != "" {
-				t.Errorf("(-with an operation +without):\n%s", diff)
-			}
-		})
-	}
-}
-
-// TestRestoreIgnoresTheOperationOfAnApply runs against an agent that returns operations, but cannot plan those of a restore.
-func TestRestoreIgnoresTheOperationOfAnApply(t *testing.T) {
-	pool := &pb.Pool{Name: "pools/api", Desired: proto.Int32(1), Serving: 1}
-	created := &pb.ApplyResponse_Pool{Pool: &pb.PoolChange{Pool: pool, Created: true}}
-	state := replies{"Apply": &pb.ApplyResponse{Object: created, Operation: change.OperationName("a")}, "GetPool": pool}
-	b := newBench(t)
-	b.serveReplies(state, nil, api.OperationStopped("pools/api", "its first release fails", "deploy a fix"))
-
-	if got := b.run(changeCases(t)["restore"].args...); got.exit != 0 {
-		t.Errorf("exit code %d, want 0\n%s%s", got.exit, got.out, got.err)
-	}
-}
-
-// TestStoredFailure runs against an agent that has stored a failure, knows no later watch of the step, and whose pool has since recovered.
+// TestStoredFailure runs against an agent that has stored a failure, and whose pool has since recovered.
 func TestStoredFailure(t *testing.T) {
 	failure := &pb.Operation{Title: "Scaling web", State: pb.Operation_STATE_FAILED, Outcome: api.OutcomeFailed}
 	last := proto.CloneOf(failure)

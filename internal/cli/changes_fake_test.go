@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,15 +16,15 @@ import (
 
 // changesFake has the operations that the fake's responses name. Package change plans their steps, as it does for an agent.
 type changesFake struct {
-	// returnsNoOperations makes the fake an older agent, whose responses name no operation.
-	returnsNoOperations bool
+	// rejections are the errors of droplets that were not imported, by ID.
+	rejections map[int64]*api.Error
 	// changes has the steps of each operation, by ID.
 	changes map[string][]change.Step
 }
 
 // newChange stores the steps of a request, and returns the name of its operation. The caller holds the lock.
 func (f *fake) newChange(isDryRun bool, steps []change.Step) string {
-	if isDryRun || f.returnsNoOperations {
+	if isDryRun {
 		return ""
 	}
 	if len(steps) == 0 {
@@ -64,12 +65,15 @@ func (f *fake) watchChange(parts []string, stream grpc.ServerStreamingServer[pb.
 	f.mu.Lock()
 	steps := f.changes[parts[0]]
 	f.mu.Unlock()
-	number, _ := strconv.Atoi(strings.TrimSuffix(strings.Join(parts[1:], "."), "."+change.Again))
+	number, _ := strconv.Atoi(strings.TrimSuffix(cmp.Or(strings.Join(parts[1:], "."), "1"), "."+change.Again))
 	if number < 1 || number > len(steps) {
 		return &api.Error{Code: codes.NotFound, Reason: api.ReasonRequestNotFound, Message: "there is no such change"}
 	}
 
 	step := steps[number-1]
+	if step.Kind == change.Import {
+		return f.watchImport(step.IDs, stream)
+	}
 	stream = stepStream{stream, f, step, steps}
 	switch {
 	case step.Kind.FollowsRollout():
@@ -78,6 +82,27 @@ func (f *fake) watchChange(parts []string, stream grpc.ServerStreamingServer[pb.
 		return f.watchNamed([]string{"pools", step.Pool, string(step.Kind)}, stream)
 	}
 	return stream.Send(&pb.Operation{State: pb.Operation_STATE_SUCCEEDED})
+}
+
+// watchImport sends the result of an import. At most one of its droplets may have been rejected.
+func (f *fake) watchImport(ids []int64, stream grpc.ServerStreamingServer[pb.Operation]) (failure error) {
+	f.mu.Lock()
+	m := &pb.Operation{Title: "Importing droplets into web", State: pb.Operation_STATE_SUCCEEDED}
+	for _, id := range ids {
+		rejection := f.rejections[id]
+		if rejection == nil {
+			continue
+		}
+		item := &pb.OperationItem{DropletId: id, Message: rejection.Message, State: pb.Operation_STATE_FAILED}
+		if rejection.Code == codes.InvalidArgument {
+			item.State = pb.Operation_STATE_WAITING
+		}
+		m.Items = append(m.Items, item)
+		m.State = pb.Operation_STATE_FAILED
+		failure = api.WithOutcome(rejection, api.OutcomeFailed)
+	}
+	f.mu.Unlock()
+	return cmp.Or(stream.Send(m), failure)
 }
 
 // stepStream adds the steps of a change to the progress of one of them, and fails if another change has replaced what that waited for.

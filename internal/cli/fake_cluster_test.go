@@ -39,7 +39,6 @@ type clusterFake struct {
 	expects    int32  // droplets that it expects
 	installed  string // the version that a restarted agent has
 	stuck      string // a node whose agent does not come back
-	older      bool   // its agents know no rolling restarts
 	restart    inventory.State
 
 	restartWarning func(*doproxyv1.Node) string // of a drain; may be nil
@@ -204,25 +203,6 @@ func (f *fake) GetNode(_ context.Context, req *doproxyv1.GetNodeRequest) (*dopro
 		return nil, err
 	}
 	return f.diagnosedNode(n), nil
-}
-
-// RestartAgent restarts an agent at once.
-func (f *fake) RestartAgent(_ context.Context, req *doproxyv1.RestartAgentRequest) (*doproxyv1.Node, error) {
-	if err := f.begin(req); err != nil {
-		return nil, err
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	n, err := f.node(req.GetName())
-	if err != nil || req.GetValidateOnly() || req.GetReserveOnly() || !n.GetStartTime().AsTime().Equal(req.GetStartTime().AsTime()) {
-		return n, err
-	}
-	if req.GetName() == f.stuck {
-		n.SilentTime = timestamppb.New(f.now())
-		return n, nil
-	}
-	n.StartTime, n.Version = timestamppb.New(f.now()), f.installed
-	return n, nil
 }
 
 func (f *fake) DeleteNode(_ context.Context, req *doproxyv1.DeleteNodeRequest) (*emptypb.Empty, error) {

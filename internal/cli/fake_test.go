@@ -27,7 +27,6 @@ import (
 	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/cli/output"
-	"github.com/doproxy/doproxy/internal/model/condition"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -427,6 +426,7 @@ func (f *fake) ImportDroplets(_ context.Context, req *doproxyv1.ImportDropletsRe
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	res := &doproxyv1.ImportDropletsResponse{Pool: f.count(f.pools[0]), Forecast: f.predict(req.GetValidateOnly())}
+	f.rejections = map[int64]*api.Error{}
 	for _, id := range req.GetIds() {
 		if slices.ContainsFunc(f.droplets, func(d *doproxyv1.Droplet) bool { return d.GetId() == id }) {
 			continue
@@ -435,16 +435,10 @@ func (f *fake) ImportDroplets(_ context.Context, req *doproxyv1.ImportDropletsRe
 		switch {
 		case req.GetValidateOnly():
 		case id == 404:
-			f.events = append(f.events, &doproxyv1.Event{
-				Id: "404", Type: string(condition.ImportRefused), Pool: "pools/web", Message: "a text that nothing reads",
-				Parameters: map[string]string{condition.ParameterDropletID: "404", condition.ParameterReason: "DigitalOcean knows no such droplet", condition.ParameterMissing: "true"},
-			})
+			f.rejections[id] = &api.Error{Code: codes.NotFound, Reason: api.ReasonDropletNotFound, Message: "DigitalOcean knows no such droplet"}
 		case id == 42 && !req.GetUntagged():
-			f.events = append(f.events, &doproxyv1.Event{
-				Id: fmt.Sprintf("42%d", len(f.events)), Type: string(condition.ImportUnconfirmed), Pool: "pools/web", Message: "a text that nothing reads",
-				Parameters: map[string]string{condition.ParameterDropletID: "42",
-					condition.ParameterReason: "db-1, image debian-12-x64, created 2026-02-01 10:00 UTC, does not have the tag doproxy-pool:web"},
-			})
+			f.rejections[id] = &api.Error{Code: codes.InvalidArgument, Reason: api.ReasonInvalid,
+				Message: "db-1, image debian-12-x64, created 2026-02-01 10:00 UTC, does not have the tag doproxy-pool:web"}
 		case id == 42:
 			d := f.newDroplet(f.pools[0])
 			d.Id, d.Protected = id, !req.GetUnprotected()
@@ -455,6 +449,7 @@ func (f *fake) ImportDroplets(_ context.Context, req *doproxyv1.ImportDropletsRe
 			f.advance(d, doproxyv1.Phase_PHASE_SERVING)
 		}
 	}
+	res.Operation = f.newChange(req.GetValidateOnly(), []change.Step{{Kind: change.Import, Pool: "web", IDs: res.GetImporting()}})
 	return res, nil
 }
 
@@ -542,7 +537,7 @@ func (f *fake) Apply(stream grpc.BidiStreamingServer[doproxyv1.ApplyRequest, dop
 			_ = sendApplied(stream, answers, "")
 			return refusal(codes.Aborted, "POOL_CHANGED", "it changed meanwhile; nothing was changed", "", "")
 		}
-		answer := &doproxyv1.ApplyResponse{PreviousEtag: etag, SupportsAwaitServingOnly: req.GetValidateOnly() && !f.returnsNoOperations}
+		answer := &doproxyv1.ApplyResponse{PreviousEtag: etag}
 		if settings := req.GetSettings(); settings != nil {
 			answer.Object = &doproxyv1.ApplyResponse_Settings{Settings: f.applySettings(settings, reqs[0].GetValidateOnly())}
 		} else {

@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/doproxy/doproxy/api"
@@ -20,9 +18,6 @@ import (
 
 // RestartAgents puts a rolling restart on record, which goes on while it is watched.
 func (f *fake) RestartAgents(_ context.Context, req *doproxyv1.RestartAgentsRequest) (*doproxyv1.RestartAgentsResponse, error) {
-	if f.older {
-		return nil, status.Error(codes.Unimplemented, "unknown method RestartAgents")
-	}
 	if err := f.begin(req); err != nil {
 		return nil, err
 	}

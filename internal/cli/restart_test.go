@@ -115,50 +115,6 @@ doproxy: node restart lb3: it is not back 300ms after its restart: its agent is 
 `, "node", "restart", "--all", "--yes", "--wait", "300ms")
 }
 
-// The leader of an older version knows no rolling restart, so that the command sees to it: this is how a cluster comes to this version. The only
-// node that answers may be the one that restarts, which knows no node for a moment.
-func TestNodeRestartOlder(t *testing.T) {
-	b := newRestartBench(t)
-	b.fake.older = true
-	requested, lost := 0, 0
-	b.fake.before = func(m proto.Message) error {
-		switch req := m.(type) {
-		case *doproxyv1.RestartAgentRequest:
-			if requested++; !req.GetValidateOnly() && requested < 6 {
-				return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonRestartUnderWay, Message: "lb9 is not back"}
-			}
-		case *doproxyv1.GetNodeRequest:
-			if lost++; lost == 2 {
-				return missing("nodes/lb2", "there is no node %q: the cluster knows none", "lb2")
-			}
-		}
-		return nil
-	}
-	b.want(0, "Would restart the agents of lb2, lb3 and lb1, one at a time.\n", "", "node", "restart", "--all", "--dry-run")
-	requested = 0
-	b.want(0, `Success: lb2 restarted: version 1.0.0 → 1.1.0.
-Success: lb3 restarted: version 1.0.0 → 1.1.0.
-Success: lb1 restarted: version 1.0.0 → 1.1.0.
-`, `lb2: restarting
-lb2: back, version 1.0.0 → 1.1.0
-lb3: restarting
-lb3: back, version 1.0.0 → 1.1.0
-lb1: restarting
-lb1: back, version 1.0.0 → 1.1.0
-`, "node", "restart", "--all", "--yes")
-	if got := b.run("node", "restart", "--all", "--drain", "--yes"); got.exit != ExitRefused || !strings.Contains(got.err, "upgrade the agents first") {
-		t.Errorf("exit %d:\n%s", got.exit, got.err)
-	}
-	b.fake.stuck = "nodes/lb3"
-	b.now = func() time.Time { return epoch.Add(time.Minute) }
-	b.fake.now = b.now
-	if got := b.run("node", "restart", "lb3", "lb1", "--yes", "--wait", "300ms"); got.exit != ExitFailed || got.out != "" ||
-		!strings.Contains(got.err, "node restart lb3: it did not return within 300ms of its restart: its agent is unresponsive\n"+
-			"  fix: once lb3 is back, continue with `doproxy node restart lb3 lb1`") {
-		t.Errorf("exit %d:\n%s%s", got.exit, got.out, got.err)
-	}
-}
-
 // A drained node waits for whoever works on it, if that is who asked.
 func TestNodeRestartDrains(t *testing.T) {
 	b := newRestartBench(t)

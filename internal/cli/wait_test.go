@@ -35,11 +35,9 @@ func (b *bench) serveReplies(all replies, last *pb.Operation, end error) {
 		if err := stream.RecvMsg(req); err != nil {
 			return err
 		}
-		if !strings.HasPrefix(req.GetName(), change.OperationName("")) {
+		isOfPresent := !strings.HasPrefix(req.GetName(), change.OperationName("")) || strings.HasSuffix(req.GetName(), "."+change.Again)
+		if isOfPresent {
 			return stream.SendMsg(&pb.Operation{State: pb.Operation_STATE_SUCCEEDED})
-		}
-		if strings.HasSuffix(req.GetName(), "."+change.Again) { // as the first released agents with operations do
-			return &api.Error{Code: codes.NotFound, Reason: api.ReasonRequestNotFound}
 		}
 		if last != nil {
 			_ = stream.SendMsg(last)
@@ -67,7 +65,6 @@ type waitingCommand struct {
 	method  string
 	respond func(operation string) proto.Message
 	state   replies
-	success string
 }
 
 func (c waitingCommand) run(t *testing.T, operation string, last *pb.Operation, end error) result {
@@ -78,16 +75,6 @@ func (c waitingCommand) run(t *testing.T, operation string, last *pb.Operation, 
 	return b.run(strings.Fields(c.args + " --timeout 1m")...)
 }
 
-func (c waitingCommand) wantSuccess(t *testing.T, got result) {
-	t.Helper()
-	if got.exit != 0 {
-		t.Errorf("exit code %d, want 0\n%s", got.exit, got.err)
-	}
-	if got.out != c.success {
-		t.Errorf("got %q, want %q", got.out, c.success)
-	}
-}
-
 func waitingCommands(t *testing.T) map[string]waitingCommand {
 	file := filepath.Join(t.TempDir(), "inventory")
 	if err := os.WriteFile(file, []byte("11\n"), 0o600); err != nil {
@@ -95,28 +82,44 @@ func waitingCommands(t *testing.T) map[string]waitingCommand {
 	}
 	now := timestamppb.New(epoch)
 	shares := []*pb.SplitShare{{Pool: "pools/green", Weight: 100, Healthy: true}}
+	pool := &pb.Pool{Name: "pools/web", Desired: proto.Int32(1), Serving: 1}
+	pools := filepath.Join(t.TempDir(), "pools.yml")
+	if err := os.WriteFile(pools, []byte("pools: [{name: web, template: {region: nyc3, size: s-1vcpu-1gb, image: debian-12-x64}}]"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	applied := func(o string) proto.Message {
+		return &pb.ApplyResponse{Object: &pb.ApplyResponse_Pool{Pool: &pb.PoolChange{Pool: pool, Created: true}}, Operation: o}
+	}
 	return map[string]waitingCommand{
+		"apply":   {args: "apply " + pools, method: "Apply", respond: applied, state: replies{"GetPool": pool}},
+		"restore": {args: "restore --yes " + pools, method: "Apply", respond: applied, state: replies{"GetPool": pool}},
+		"scale": {
+			args: "scale web=1", method: "ScalePool", state: replies{"GetPool": pool},
+			respond: func(o string) proto.Message {
+				return &pb.ScalePoolResponse{Pool: pool, PreviousDesired: 2, Operation: o}
+			},
+		},
 		"traffic": {
-			args: "traffic web green=100 --yes", method: "ShiftTraffic", success: "green 100%\n",
+			args: "traffic web green=100 --yes", method: "ShiftTraffic",
 			respond: func(o string) proto.Message { return &pb.Split{Name: "pools/web", StartTime: now, Operation: &o} },
 			state:   replies{"GetSplit": &pb.Split{Name: "pools/web", StartTime: now, Shares: shares}},
 		},
 		"job run": {
-			args: "job run web report", method: "RunJob", success: "  | 42 rows\nSuccess: job report succeeded.\n",
+			args: "job run web report", method: "RunJob",
 			respond: func(o string) proto.Message { return &pb.RunJobResponse{RunId: "r", Operation: o} },
 			state: replies{"ListJobs": &pb.ListJobsResponse{Jobs: []*pb.JobStatus{{
 				Runs: []*pb.JobRun{{Id: "r", State: "succeeded", EndTime: now, Output: []string{"42 rows"}}},
 			}}}},
 		},
 		"node replace": {
-			args: "node replace lb-1 --yes", method: "ReplaceNodes", success: "Success: replaced lb-1.\n",
+			args: "node replace lb-1 --yes", method: "ReplaceNodes",
 			respond: func(o string) proto.Message {
 				return &pb.ReplaceNodesResponse{Nodes: []string{"nodes/lb-1"}, Operation: o}
 			},
 			state: replies{"ListNodes": &pb.ListNodesResponse{}},
 		},
 		"import": {
-			args: "droplet import " + file, method: "ImportDroplets", success: "Success: 11 imported and added to backend.\n",
+			args: "droplet import " + file, method: "ImportDroplets",
 			respond: func(o string) proto.Message {
 				return &pb.ImportDropletsResponse{Pool: &pb.Pool{Name: "pools/web"}, Importing: []int64{11}, Operation: o}
 			},
@@ -131,6 +134,7 @@ func waitingCommands(t *testing.T) map[string]waitingCommand {
 func TestExitCodeIsTheOperations(t *testing.T) {
 	last := &pb.Operation{
 		Title: "Changing web", State: pb.Operation_STATE_FAILED, Outcome: api.OutcomeSuperseded,
+		Steps: []*pb.OperationStep{{Kind: string(change.Size), Pool: "web"}},
 		Items: []*pb.OperationItem{{DropletId: 11, State: pb.Operation_STATE_FAILED}},
 	}
 	end := api.WithOutcome(change.PoolOverridden("web", "desired"), api.OutcomeSuperseded)
@@ -143,25 +147,46 @@ func TestExitCodeIsTheOperations(t *testing.T) {
 	}
 }
 
-func TestCommandsWaitWithoutOperation(t *testing.T) {
+// The present state of these agents says that the change has succeeded, but only an operation may decide that.
+func TestResultIsUnknownWithoutOperation(t *testing.T) {
 	for situation, agent := range map[string]struct {
 		operation string
-		end       error
+		fix       string
 	}{
-		"older agent":         {"", status.Error(codes.Internal, "there is nothing to watch")},
-		"watch on older node": {change.OperationName("a"), api.Invalid("name", "changes.a", "is not an operation name")},
-		"lost by the store":   {change.OperationName("a"), &api.Error{Code: codes.NotFound, Reason: api.ReasonRequestNotFound}},
+		"older agent":       {"", "upgrade"},
+		"lost by the store": {change.OperationName("a"), "`doproxy operation follow`"},
 	} {
 		for name, command := range waitingCommands(t) {
 			t.Run(situation+"/"+name, func(t *testing.T) {
-				command.wantSuccess(t, command.run(t, agent.operation, nil, agent.end))
+				got := command.run(t, agent.operation, nil, &api.Error{Code: codes.NotFound, Reason: api.ReasonRequestNotFound})
+				wantUnknownResult(t, got, agent.fix)
 			})
 		}
 	}
 }
 
-func TestImportWaitsOnAgentThatOnlyCountsDroplets(t *testing.T) {
-	command := waitingCommands(t)["import"]
-	counts := &pb.Operation{Title: "Importing droplets into web", State: pb.Operation_STATE_RUNNING, Message: "serving 0/1"}
-	command.wantSuccess(t, command.run(t, change.OperationName("a"), counts, status.Error(codes.DataLoss, "the watch has lasted too long")))
+func TestOperationIsLostDuringTheWait(t *testing.T) {
+	last := &pb.Operation{
+		Title: "Changing web", State: pb.Operation_STATE_RUNNING, Steps: []*pb.OperationStep{{Kind: string(change.Size), Pool: "web"}},
+		Items: []*pb.OperationItem{{DropletId: 11, State: pb.Operation_STATE_RUNNING}},
+	}
+	for name, command := range waitingCommands(t) {
+		t.Run(name, func(t *testing.T) {
+			got := command.run(t, change.OperationName("a"), last, &api.Error{Code: codes.NotFound, Reason: api.ReasonRequestNotFound})
+			wantUnknownResult(t, got, "`doproxy operation follow`")
+		})
+	}
+}
+
+func wantUnknownResult(t *testing.T, got result, fix string) {
+	t.Helper()
+	if got.exit != ExitFailed {
+		t.Errorf("exit code %d, want %d", got.exit, ExitFailed)
+	}
+	if strings.Contains(got.out, "Success") {
+		t.Errorf("got %q, want no success", got.out)
+	}
+	if !strings.Contains(got.err, "its result is unknown") || !strings.Contains(got.err, fix) || strings.Contains(got.err, "continues") {
+		t.Errorf("got %q, want an unknown result, with %s in its fix", got.err, fix)
+	}
 }

@@ -36,21 +36,6 @@ func TestOtherVersions(t *testing.T) {
 	if got := b.run("pause"); !strings.Contains(got.err, "this node runs an older version that does not support this request\n  fix: check the versions with `doproxy version`") {
 		t.Errorf("stderr:\n%s", got.err)
 	}
-	// What keeps work from its end is said by nodes that do not know operations, too.
-	b.fake.returnsNoOperations = true
-	b.fake.before = func(m proto.Message) error {
-		if _, ok := m.(*doproxyv1.WatchOperationRequest); ok {
-			return status.Error(codes.Unimplemented, "unknown service")
-		}
-		return nil
-	}
-	b.run("protect", "auto-nginx-0", "auto-nginx-1")
-	for _, p := range b.fake.pools {
-		p.Protected = 2
-	}
-	if got := b.run("scale", "web=1"); got.exit != ExitRefused || !strings.Contains(got.err, "the desired size is 1, but 2 droplets remain") {
-		t.Errorf("exit %d, stderr:\n%s", got.exit, got.err)
-	}
 	// A field of another type than this version knows: backend is a message, and no text.
 	for _, p := range b.fake.pools {
 		field := p.ProtoReflect().Descriptor().Fields().ByName("backend").Number()

@@ -184,7 +184,7 @@ func (a *fileApply) await(done applyResult) error {
 		if err := a.flags.guard.verify(s, done); err != nil {
 			return err
 		}
-		if err := showSettings(c, done); err != nil {
+		if err := showSettings(c); err != nil {
 			return err
 		}
 		warnOfFailingSites(s, sites)

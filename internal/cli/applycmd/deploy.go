@@ -92,7 +92,6 @@ func sendDeploy(s *session.Session, pool string, container *doproxyv1.Container,
 		return err
 	}
 	if !opts.dryRun && opts.wait() {
-		done.isDeploy = true
 		if err := awaitApplied(s, done); err != nil {
 			return err
 		}

@@ -104,7 +104,7 @@ func newFileRestore(s *session.Session, opts *restoreOptions) (*fileRestore, err
 		return nil, err
 	}
 
-	for _, req := range f.reqs { // older nodes reject these fields, so they are set only where they have an effect
+	for _, req := range f.reqs { // these fields are set only where they are needed
 		p := req.GetPool()
 		req.DeleteDnsRecords = p == nil && len(opts.origin.withdrawn) > 0
 		req.FromBackup = p.GetTemplate().GetContainer() != nil || len(p.GetBackend().GetSplit()) > 0
@@ -129,7 +129,7 @@ func (r *fileRestore) restore(previewed applyResult, hasNewSecrets bool) (applyR
 		etags = nil // they depend on the cluster's hash key, which was restored
 	}
 	r.opts.origin.takeOver.deferSettings(r.reqs)
-	isOperationUsable := r.requestSteps(previewed)
+	r.requestSteps()
 
 	done, err := r.send(etags)
 	if err == nil {
@@ -137,10 +137,6 @@ func (r *fileRestore) restore(previewed applyResult, hasNewSecrets bool) (applyR
 	}
 	if err := r.report(done, err); err != nil {
 		return done, err
-	}
-
-	if !isOperationUsable {
-		done.operation = ""
 	}
 	return done, r.withLine(r.await(done))
 }
@@ -160,20 +156,13 @@ func (r *fileRestore) awaitUnchanged(previewed applyResult) (applyResult, error)
 	return done, r.await(done)
 }
 
-// requestSteps asks the agent for the steps of a restore where from_backup does not. It returns false if the agent is too old for that,
-// and would plan those of an apply.
-func (r *fileRestore) requestSteps(previewed applyResult) (isOperationUsable bool) {
+// requestSteps asks the agent for the steps of a restore where from_backup does not.
+func (r *fileRestore) requestSteps() {
 	isUnmarked := func(req *doproxyv1.ApplyRequest) bool { return req.GetPool() != nil && !req.GetFromBackup() }
 	isTakeOver := r.opts.origin.takeOver != nil // it judges the pools itself
-	if !isTakeOver && !slices.ContainsFunc(r.reqs, isUnmarked) {
-		return true
+	if isTakeOver || slices.ContainsFunc(r.reqs, isUnmarked) {
+		r.awaitServingOnly()
 	}
-	if !previewed.supportsServingOnly {
-		return false
-	}
-
-	r.awaitServingOnly()
-	return true
 }
 
 // awaitServingOnly asks for steps without the verdicts that an apply gets.
@@ -189,7 +178,6 @@ func (r *fileRestore) await(done applyResult) error {
 		return nil
 	}
 
-	done.isRestore = true
 	err := progress.FollowChange(r.s, done.operation, len(done.pools), func(c *progress.Change) error { return r.showSteps(c, done) })
 	if err != nil {
 		return err

@@ -70,7 +70,7 @@ func awaitCustomCertificates(s *session.Session, doc *session.Document) error {
 	res, err := s.ListSiteCertificates(s.Ctx, &doproxyv1.ListSiteCertificatesRequest{})
 	for _, c := range res.GetCertificates() {
 		if err == nil && isInBackup[c.GetHost()] && c.GetCustom() && c.GetExpireTime().AsTime().After(s.Options.Now()) {
-			_, err = progress.Follow(s, "siteCertificates."+c.GetHost(), nil, "check it with `doproxy https`")
+			_, err = progress.Follow(s, "siteCertificates."+c.GetHost(), "check it with `doproxy https`")
 		}
 	}
 	return err

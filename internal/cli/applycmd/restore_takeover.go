@@ -56,27 +56,24 @@ func (t *takeOver) deferSettings(reqs []*doproxyv1.ApplyRequest) {
 // On nil it shows the remaining steps.
 func (t *takeOver) showSettings(s *session.Session, c *progress.Change, done applyResult) error {
 	if t == nil {
-		return showSettings(c, done)
+		return showSettings(c)
 	}
 	if err := t.checkReady(s, done.pools); err != nil {
 		return err
 	}
 	if !t.isDeferred {
-		return t.awaitSettings(s, c, done)
+		return t.awaitSettings(s, c)
 	}
 
-	operation, err := t.applySettings(s, &done)
+	operation, err := t.applySettings(s, done)
 	if err != nil {
 		return err
 	}
-	if done.operation == "" { // the agent is too old for AwaitAgain
-		operation = ""
-	}
-	return progress.FollowChange(s, operation, 0, func(rest *progress.Change) error { return t.awaitSettings(s, rest, done) })
+	return progress.FollowChange(s, operation, 0, func(rest *progress.Change) error { return t.awaitSettings(s, rest) })
 }
 
 // applySettings applies the deferred settings, adds them to done, and returns their operation.
-func (t *takeOver) applySettings(s *session.Session, done *applyResult) (operation string, err error) {
+func (t *takeOver) applySettings(s *session.Session, done applyResult) (operation string, err error) {
 	reqs := applyRequests(&session.Document{Settings: t.wanted})
 	reqs[0].Etag = done.settings.GetSettings().GetEtag()
 	rest, err := applyAll(s, reqs, false)
@@ -87,7 +84,6 @@ func (t *takeOver) applySettings(s *session.Session, done *applyResult) (operati
 		rest.print(s, true)
 	}
 
-	done.requested = t.wanted
 	done.settings.Settings = rest.settings.GetSettings()
 	done.settings.Changes = append(done.settings.Changes, rest.settings.GetChanges()...)
 	return rest.operation, nil
@@ -95,8 +91,7 @@ func (t *takeOver) applySettings(s *session.Session, done *applyResult) (operati
 
 // awaitSettings shows the steps of the settings, and moves the reserved IPs before that of ingress. It ignores stored results, because
 // the server does not wait for that move.
-func (t *takeOver) awaitSettings(s *session.Session, c *progress.Change, done applyResult) error {
-	c.Plan(change.ForSettings(done.requested, done.settings.GetSettings()))
+func (t *takeOver) awaitSettings(s *session.Session, c *progress.Change) error {
 	for c.Next() != nil {
 		if c.Next().GetSubject() == change.Ingress {
 			if err := t.moveAddresses(s); err != nil {
@@ -148,7 +143,7 @@ func moveAddress(s *session.Session, address string, here *doproxyv1.GetStatusRe
 	if err != nil {
 		return err
 	}
-	last, err := progress.Follow(s, api.MoveID(m.GetReservedIp()), progress.PollFailover(s, m.GetReservedIp()), progress.StatusHint)
+	last, err := progress.Follow(s, api.MoveID(m.GetReservedIp()), progress.StatusHint)
 	if err != nil {
 		return err
 	}

@@ -14,25 +14,16 @@ type applyResult struct {
 	settings *doproxyv1.SettingsChange // nil if the file has no settings
 	pools    []*doproxyv1.PoolChange
 	etags    map[string]string // before the change, by objectName
-	// hasDesired records, by pool name, whether the file sets the size.
-	hasDesired map[string]bool
-	requested  *doproxyv1.Settings // as in the file
-	// isDeploy makes a paused rollout an error even if only the credentials changed.
-	isDeploy bool
-	// isRestore selects the steps of a restore if there is no operation.
-	isRestore bool
-	isDryRun  bool
-	// operation is empty after a dry run, and with an older agent.
+	isDryRun bool
+	// operation is empty after a dry run.
 	operation string
-	// supportsServingOnly is set by the dry run of an agent that knows ApplyRequest.await_serving_only.
-	supportsServingOnly bool
 	// evidence is filled in by the wait, which has a copy of the result. It is nil if nothing was sent.
 	evidence *[]*doproxyv1.Evidence
 }
 
 // newApplyResult collects the responses, by objectName, in the order of their requests.
 func newApplyResult(reqs []*doproxyv1.ApplyRequest, responses map[string]*doproxyv1.ApplyResponse, isDryRun bool) applyResult {
-	done := applyResult{etags: map[string]string{}, hasDesired: map[string]bool{}, isDryRun: isDryRun, evidence: new([]*doproxyv1.Evidence)}
+	done := applyResult{etags: map[string]string{}, isDryRun: isDryRun, evidence: new([]*doproxyv1.Evidence)}
 	for _, req := range reqs {
 		name := objectName(req)
 		response := responses[name]
@@ -42,13 +33,10 @@ func newApplyResult(reqs []*doproxyv1.ApplyRequest, responses map[string]*doprox
 
 		done.etags[name] = response.GetPreviousEtag()
 		done.operation = cmp.Or(done.operation, response.GetOperation())
-		done.supportsServingOnly = response.GetSupportsAwaitServingOnly()
 		if response.GetSettings() != nil {
 			done.settings = response.GetSettings()
-			done.requested = req.GetSettings()
 		} else {
 			done.pools = append(done.pools, response.GetPool())
-			done.hasDesired[name] = req.GetPool().Desired != nil
 		}
 	}
 	return done

@@ -65,8 +65,7 @@ func takesRequests(p *doproxyv1.Pool) bool {
 }
 
 // showSettings shows the steps that follow those of the pools.
-func showSettings(c *progress.Change, done applyResult) error {
-	c.Plan(change.ForSettings(done.requested, done.settings.GetSettings()))
+func showSettings(c *progress.Change) error {
 	for c.Next() != nil {
 		if _, err := c.Await(); err != nil {
 			return err
@@ -88,14 +87,6 @@ func showFilePools(s *session.Session, c *progress.Change, done applyResult) err
 // showPools shows the steps of each pool, and updates the pools in done.
 func showPools(s *session.Session, c *progress.Change, done applyResult) error {
 	verb, summaries := s.Op, newSummaries(s, done)
-	asked := change.Request{HasChanges: done.hasChanges(), IsDeploy: done.isDeploy, IsRestore: done.isRestore}
-	for _, res := range done.pools { // before the first wait, during which others may change them
-		asked.HasDesired = done.hasDesired[res.GetPool().GetName()]
-		if err := c.PlanPool(asked, res); err != nil {
-			return err
-		}
-	}
-
 	for _, res := range done.pools {
 		pool := output.PoolID(output.Sanitize(res.GetPool().GetName()))
 		s.Op = strings.TrimSuffix(verb, " "+pool) + " " + pool // a command whose only argument is the pool has named it

@@ -40,7 +40,7 @@ func runFollow(s *session.Session, args []string) error {
 		}
 	}
 	name := strings.TrimPrefix(args[0], "operations/")
-	last, err := progress.Follow(s, name, nil, "resume waiting with `doproxy operation follow "+output.Sanitize(name)+"`")
+	last, err := progress.Follow(s, name, "resume waiting with `doproxy operation follow "+output.Sanitize(name)+"`")
 	if err != nil {
 		return err
 	}

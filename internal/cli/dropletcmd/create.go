@@ -62,7 +62,7 @@ func createDroplets(s *session.Session, req *doproxyv1.CreateDropletsRequest) er
 	}
 	isBrief := req.GetNoWait() || req.GetValidateOnly()
 	res, err := progress.FirstResponse(s, progress.Idempotent, s.CreateDroplets, req)
-	p, err := followRequest(s, req.GetRequestId(), isBrief, progress.FromRequest(s, s.CreateDroplets, req), res.GetProgress(), err)
+	p, err := followRequest(s, req.GetRequestId(), isBrief, res.GetProgress(), err)
 	made := servingDroplets(p)
 	if err != nil {
 		if status.Code(err) == codes.Aborted { // the desired size changed, but some may be serving
@@ -87,16 +87,14 @@ func createDroplets(s *session.Session, req *doproxyv1.CreateDropletsRequest) er
 }
 
 // followRequest waits for a create or delete request unless isBrief is set. p and err are its first response.
-func followRequest(
-	s *session.Session, id string, isBrief bool, older progress.Source, p *doproxyv1.Progress, err error,
-) (*doproxyv1.Progress, error) {
+func followRequest(s *session.Session, id string, isBrief bool, p *doproxyv1.Progress, err error) (*doproxyv1.Progress, error) {
 	if err != nil {
 		return nil, s.FailRequest(id, err)
 	}
 	if isBrief {
 		return p, nil
 	}
-	last, err := progress.Follow(s, "requests."+id, older, progress.StatusHint, "or repeat the command with --request-id "+id)
+	last, err := progress.Follow(s, "requests."+id, progress.StatusHint, "or repeat the command with --request-id "+id)
 	return last.GetProgress(), err
 }
 

@@ -82,7 +82,7 @@ func (o *drainOptions) await(s *session.Session, verb, server, outcome string, o
 		if o.dryRun || o.noWait {
 			continue
 		}
-		last, err := progress.Follow(s, api.ID(name), nil, "run the command again to resume waiting")
+		last, err := progress.Follow(s, api.ID(name), "run the command again to resume waiting")
 		if err != nil {
 			return err
 		}

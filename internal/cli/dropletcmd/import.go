@@ -38,13 +38,6 @@ type importOptions struct {
 
 func importDroplets(s *session.Session, opts importOptions) error {
 	brief := opts.DryRun || opts.NoWait
-	reported := session.NewRecentIDs(10_000)
-	if !brief {
-		// The wait for older agents reads events, and earlier ones do not belong to this import.
-		if err := s.MarkStoredEvents(reported); err != nil {
-			return err
-		}
-	}
 	req := &doproxyv1.ImportDropletsRequest{
 		Parent: output.PoolName(opts.Pool), Ids: opts.IDs, ValidateOnly: opts.DryRun, Untagged: opts.Yes, Unprotected: opts.Unprotected,
 	}
@@ -67,7 +60,7 @@ func importDroplets(s *session.Session, opts importOptions) error {
 	if opts.DryRun {
 		s.Print(render.ForecastText(s.Style, res.GetForecast()))
 	}
-	f := &importer{Session: s, reported: reported, pool: pool, imported: []int64{}, refused: []rejectedImport{}}
+	f := &importer{Session: s, pool: pool, imported: []int64{}, refused: []rejectedImport{}}
 	if !brief {
 		if err := f.await(res); err != nil {
 			return err
@@ -107,9 +100,6 @@ func (f *importer) confirm(req *doproxyv1.ImportDropletsRequest) error {
 		f.refused = append(f.refused, f.unconfirmed...) // others may have been imported
 		return f.Ctx.Err()
 	}
-	if err := f.MarkStoredEvents(f.reported); err != nil {
-		return err
-	}
 	res, err := requestImport(f.Session, req)
 	if err != nil {
 		return err
@@ -124,11 +114,9 @@ const importYes = "check the droplets at DigitalOcean, then add --yes or give th
 type importer struct {
 	*session.Session
 	pool     string
-	reported *session.RecentIDs // events already handled, on an older agent
-	waiting  []int64            // neither serving nor rejected yet
-	seen     map[int64]bool     // seen in the inventory, on an older agent
-	imported []int64            // serving
-	refused  []rejectedImport   // rejected
+	waiting  []int64          // neither serving nor rejected yet
+	imported []int64          // serving
+	refused  []rejectedImport // rejected
 	// unconfirmed lists the droplets that need confirmation.
 	unconfirmed []rejectedImport
 }
@@ -148,10 +136,7 @@ func (f *importer) await(res *doproxyv1.ImportDropletsResponse) error {
 	}
 
 	err := f.follow(res.GetOperation())
-	if errors.Is(err, progress.ErrNoOperation) {
-		err = f.pollOnOlderAgent()
-	}
-	if err == nil || progress.IsResult(err) {
+	if err == nil || progress.IsResult(err) || progress.IsUnknownResult(err) {
 		return err
 	}
 	failure := f.Fail(err, "check progress with `doproxy droplet list` or `doproxy events -f`")
@@ -164,11 +149,7 @@ func (f *importer) await(res *doproxyv1.ImportDropletsResponse) error {
 func (f *importer) follow(operation string) error {
 	isFirst := true
 	warned := map[string]bool{}
-	last, err := progress.Watch(f.Session, progress.Idempotent, operation, func(m *doproxyv1.Operation) error {
-		lacksItems := len(m.GetItems()) == 0 && m.GetState() != doproxyv1.Operation_STATE_SUCCEEDED
-		if lacksItems && isFirst { // an older agent only counts the droplets
-			return progress.ErrNoOperation
-		}
+	last, err := progress.Watch(f.Session, progress.Idempotent, operation, func(m *doproxyv1.Operation) {
 		if isFirst {
 			f.addPending(m.GetItems())
 		}
@@ -180,10 +161,10 @@ func (f *importer) follow(operation string) error {
 				f.warnOfDelay(c.GetMessage())
 			}
 		}
-		if !lacksItems {
+		lacksItems := len(m.GetItems()) == 0 && m.GetState() != doproxyv1.Operation_STATE_SUCCEEDED
+		if !lacksItems { // a stalled operation, for example, says nothing about the droplets
 			f.acceptExcept(m.GetItems())
 		}
-		return nil
 	})
 	if !progress.IsResult(err) || len(last.GetItems()) == 0 {
 		return err

@@ -183,7 +183,7 @@ func awaitHosts(s *session.Session, hosts []string, shouldWait bool) error {
 		return nil
 	}
 	for _, host := range hosts {
-		if _, err := progress.Follow(s, "siteCertificates."+host, nil, "check it with `doproxy https`"); err != nil {
+		if _, err := progress.Follow(s, "siteCertificates."+host, "check it with `doproxy https`"); err != nil {
 			return err
 		}
 	}

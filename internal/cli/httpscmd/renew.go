@@ -58,7 +58,7 @@ func renewalCommand(c *session.CLI, revoke bool, cmd *cobra.Command) *cobra.Comm
 		case !shouldWait():
 			return s.Show(value, "Requested "+subject+". Check it with `doproxy https`.\n")
 		}
-		if _, err := progress.Follow(s, "siteCertificates."+host, nil, "check it with `doproxy https`"); err != nil {
+		if _, err := progress.Follow(s, "siteCertificates."+host, "check it with `doproxy https`"); err != nil {
 			return err
 		}
 		value["done"] = true

@@ -16,9 +16,6 @@ import (
 // awaitRun waits until a run has ended, and prints its output and result. args are the pool and the job.
 func awaitRun(s *session.Session, req *doproxyv1.RunJobRequest, res *doproxyv1.RunJobResponse, args []string) error {
 	run, failure := followRun(s, req, res)
-	if errors.Is(failure, progress.ErrNoOperation) {
-		run, failure = pollRunOnOlderAgent(s, req, res.GetRunId())
-	}
 	if run == nil && progress.IsResult(failure) {
 		return failure
 	}
@@ -39,11 +36,10 @@ func awaitRun(s *session.Session, req *doproxyv1.RunJobRequest, res *doproxyv1.R
 // followRun waits for the operation of a run, and returns its error unless it has succeeded. With an error, the run may be nil.
 func followRun(s *session.Session, req *doproxyv1.RunJobRequest, res *doproxyv1.RunJobResponse) (*doproxyv1.JobRun, error) {
 	notices := newRunNotices(s, req.GetJob())
-	_, failure := progress.Watch(s, progress.Idempotent, res.GetOperation(), func(m *doproxyv1.Operation) error {
+	_, failure := progress.Watch(s, progress.Idempotent, res.GetOperation(), func(m *doproxyv1.Operation) {
 		if m.GetState() == doproxyv1.Operation_STATE_RUNNING {
 			notices.show(m.GetMessage())
 		}
-		return nil
 	})
 	if failure != nil && !progress.IsResult(failure) {
 		return nil, failure

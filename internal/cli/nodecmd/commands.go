@@ -114,7 +114,7 @@ func drain(s *session.Session, req *doproxyv1.DrainNodeRequest) error {
 		text = render.DrainForecast(s.Style, id, output.Sanitized(m))
 	}
 	if !isBrief {
-		last, err := progress.Follow(s, "nodes."+id+"."+api.OperationDrain, progress.FromRequest(s, s.DrainNode, req),
+		last, err := progress.Follow(s, "nodes."+id+"."+api.OperationDrain,
 			"resume waiting with `doproxy node drain "+id+"`, or cancel with `doproxy node undrain "+id+"`")
 		if err != nil {
 			return err

@@ -61,8 +61,7 @@ func failover(s *session.Session, address string, req *doproxyv1.FailoverRequest
 		return err
 	}
 	if !isBrief {
-		last, err := progress.Follow(s, api.MoveID(m.GetReservedIp()), progress.PollFailover(s, m.GetReservedIp()),
-			"check progress with `doproxy status`")
+		last, err := progress.Follow(s, api.MoveID(m.GetReservedIp()), "check progress with `doproxy status`")
 		if err != nil {
 			return err
 		}

@@ -1,7 +1,6 @@
 package nodecmd
 
 import (
-	"errors"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -83,17 +82,8 @@ func replaceNodes(s *session.Session, names []string, o replaceOptions) error {
 	if o.noWait || o.cancel {
 		return s.Show(result, "Requested: "+what+".\n")
 	}
-	if err := awaitReplaced(s, res.GetOperation(), plan.GetNodes()); err != nil {
+	if err := progress.FollowOperation(s, res.GetOperation()); err != nil {
 		return err
 	}
 	return s.Show(result, "Success: replaced "+view.List(ids)+".\n")
-}
-
-// awaitReplaced waits until the old nodes have been replaced.
-func awaitReplaced(s *session.Session, operation string, old []string) error {
-	err := progress.FollowOperation(s, operation)
-	if errors.Is(err, progress.ErrNoOperation) {
-		return awaitReplacedOnOlderAgent(s, old)
-	}
-	return err
 }

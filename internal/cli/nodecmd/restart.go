@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/doproxy/doproxy/api"
@@ -88,10 +86,6 @@ func restartAgents(s *session.Session, names []string, o restartOptions) error {
 		Force: o.force, RequestId: session.NewRequestID()}
 	req.Nodes = lists.Map(names, output.NodeName)
 	plan, err := s.RestartAgents(s.Ctx, req)
-	isOlder := status.Code(err) == codes.Unimplemented || client.ReasonOf(err) == api.ReasonVersionSkew
-	if isOlder {
-		plan, err = planLegacyRestarts(s, req)
-	}
 	if err != nil {
 		return err
 	}
@@ -115,9 +109,6 @@ func restartAgents(s *session.Session, names []string, o restartOptions) error {
 		if err := s.Confirm("Restart "+agents+"?", "preview with --dry-run, then add --yes"); err != nil {
 			return err
 		}
-	}
-	if isOlder {
-		return restartLegacy(s, plan, o.wait)
 	}
 	req.ValidateOnly = false
 	if _, err := s.RestartAgents(s.Ctx, req); err != nil {
@@ -150,7 +141,7 @@ func nodeIDs(plan *doproxyv1.RestartAgentsResponse) (names []string) {
 // followRestarts waits for a rolling restart. If isAsking is set, it prompts at each drained node.
 func followRestarts(s *session.Session, isAsking bool) error {
 	for {
-		last, err := progress.Follow(s, api.OperationRestart, nil,
+		last, err := progress.Follow(s, api.OperationRestart,
 			"resume waiting with `doproxy node restart --follow`, or cancel with `doproxy node restart --cancel`")
 		if err == nil || last.GetState() != doproxyv1.Operation_STATE_WAITING {
 			return showRestarts(s, last, err)

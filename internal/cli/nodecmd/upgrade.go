@@ -112,7 +112,7 @@ func (u *upgrade) restart() error {
 	if _, err = u.upgradable(); err != nil {
 		return err
 	}
-	return restartAgent(u.s, &doproxyv1.AgentRestart{Node: own.GetName()}, defaultRestartTimeout)
+	return restartAgent(u.s, own.GetName(), defaultRestartTimeout)
 }
 
 // upgradable returns the local node if its agent can restart now.

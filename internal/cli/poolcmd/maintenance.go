@@ -92,8 +92,7 @@ func setMaintenance(s *session.Session, req *doproxyv1.SetMaintenanceRequest, wa
 // awaitMaintenance follows the operation of a request, and returns the pool as it is afterwards.
 func awaitMaintenance(s *session.Session, req *doproxyv1.SetMaintenanceRequest, operation string) (*doproxyv1.Pool, error) {
 	id := output.PoolID(req.GetName())
-	withoutOperation := []change.Step{{Kind: change.Backend, Pool: id}}
-	if _, err := progress.FollowStep(s, operation, withoutOperation); err != nil {
+	if _, err := progress.FollowStep(s, operation); err != nil {
 		return nil, err
 	}
 	p, err := s.Pool(req.GetName(), false)

@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/cli/clierr"
 	"github.com/doproxy/doproxy/internal/cli/command"
 	"github.com/doproxy/doproxy/internal/cli/output"
@@ -168,8 +167,7 @@ func scale(s *session.Session, reqs []*doproxyv1.ScalePoolRequest, dryRun, wait 
 // awaitScaled follows the operation of a scale request, and updates the pool in its response.
 func awaitScaled(s *session.Session, res *doproxyv1.ScalePoolResponse) error {
 	asked := res.GetPool()
-	steps := change.ForScale(output.PoolID(asked.GetName()), res.GetPreviousDesired(), asked.GetDesired())
-	if _, err := progress.FollowStep(s, res.GetOperation(), steps); err != nil {
+	if _, err := progress.FollowStep(s, res.GetOperation()); err != nil {
 		return err
 	}
 	now, err := s.Pool(asked.GetName(), false)

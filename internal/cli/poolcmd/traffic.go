@@ -2,7 +2,6 @@ package poolcmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -94,20 +93,15 @@ func beginShift(s *session.Session, req *doproxyv1.ShiftTrafficRequest, yes bool
 // awaitShift waits until a shift has ended and every node serves its weights. It returns the split as it is then.
 func awaitShift(s *session.Session, begun *doproxyv1.Split) (*doproxyv1.Split, error) {
 	split, last, err := followShift(s, begun)
-	isUnverified := last.GetOutcome() == api.OutcomeUnverified
-	if errors.Is(err, progress.ErrNoOperation) {
-		split, err = pollShiftOnOlderAgent(s, begun)
-		isUnverified = split.GetUnverified()
-	}
 
-	why := "it got too few requests" // older agents have no other reason
+	why := "it got too few requests" // a stored shift may have no evidence
 	for _, e := range last.GetEvidence() {
 		why = output.Sanitize(e.GetMessage())
 		if text := render.EvidenceText(s.ErrStyle, e); text != "" {
 			s.Noticef("%s", strings.TrimSpace(text))
 		}
 	}
-	if isUnverified {
+	if last.GetOutcome() == api.OutcomeUnverified {
 		s.Warnf("the shift is unverified: %s; check the application yourself", why)
 	}
 	return split, err
@@ -120,10 +114,7 @@ func followShift(s *session.Session, begun *doproxyv1.Split) (split *doproxyv1.S
 	retry.Forever = true
 
 	refresh, stop := displaySplit(s, req)
-	last, err = progress.Watch(s, retry, begun.GetOperation(), func(op *doproxyv1.Operation) error {
-		refresh(op)
-		return nil
-	})
+	last, err = progress.Watch(s, retry, begun.GetOperation(), refresh)
 	stop()
 
 	if err == nil {

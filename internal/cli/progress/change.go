@@ -23,35 +23,24 @@ type Change struct {
 	pools *poolSurvey
 	// unshown is the progress that came with the steps, until it is shown.
 	unshown *doproxyv1.Operation
-	// legacy is set if there is no operation to watch.
-	legacy *legacyChange
-	// isForgotten says that a node does not know the operation.
-	isForgotten bool
 }
 
-// FollowChange gives show the change whose operation a response has named, which may be empty. pools is how many it concerns.
+// FollowChange gives show the change whose operation a response has named. pools is how many it concerns.
 func FollowChange(s *session.Session, operation string, pools int, show func(*Change) error) error {
 	if operation == "" {
-		return show(newLegacyChange(s, pools))
+		return noOperation(s)
 	}
 	c := &Change{s: s, name: api.ID(operation), pools: newPoolSurvey(s, pools)}
-	verb := s.Op
-	err := c.readSteps()
-	if err == nil {
-		err = show(c)
-	}
-	if !c.isForgotten {
+	if err := c.readSteps(); err != nil {
 		return err
 	}
-	s.Op = verb
-	return show(newLegacyChange(s, pools))
+	return show(c)
 }
 
-// FollowStep waits for a change that has one step, and returns its last message. steps is for Plan. A command that is repeated with its
-// --request-id waits again, because the cluster may have recovered or failed since its first result.
-func FollowStep(s *session.Session, operation string, steps []change.Step) (last *doproxyv1.Operation, err error) {
+// FollowStep waits for a change that has one step, and returns its last message. A command that is repeated with its --request-id
+// waits again, because the cluster may have recovered or failed since its first result.
+func FollowStep(s *session.Session, operation string) (last *doproxyv1.Operation, err error) {
 	err = FollowChange(s, operation, 1, func(c *Change) (err error) {
-		c.Plan(steps)
 		await := c.Await
 		if s.HasRequestID && mayBeOutdated(c.Next().GetResult()) {
 			await = c.AwaitAgain
@@ -86,8 +75,7 @@ func (c *Change) readSteps() error {
 	}
 	first, err := FirstResponse(c.s, Idempotent, c.s.WatchOperation, &doproxyv1.WatchOperationRequest{Name: api.OperationName(c.name, "1")})
 	if err != nil {
-		c.isForgotten = isUnknownOperation(err)
-		return WaitError(c.s, err, StatusHint)
+		return WaitError(c.s, orUnknownResult(c.s, err), StatusHint)
 	}
 	c.steps = first.GetSteps()
 	if first.GetState() == doproxyv1.Operation_STATE_RUNNING {
@@ -98,10 +86,7 @@ func (c *Change) readSteps() error {
 
 // Next returns the step that Await waits for, or nil after the last.
 func (c *Change) Next() *doproxyv1.OperationStep {
-	switch {
-	case c.legacy != nil:
-		return c.legacy.next()
-	case c.done < len(c.steps):
+	if c.done < len(c.steps) {
 		return output.Sanitized(c.steps[c.done])
 	}
 	return nil
@@ -109,26 +94,20 @@ func (c *Change) Next() *doproxyv1.OperationStep {
 
 // Await shows the next step until it ends, and returns its last message.
 func (c *Change) Await() (*doproxyv1.Operation, error) {
-	if c.legacy != nil {
-		return c.legacy.await()
-	}
 	step := c.Next()
 	c.done++
 
-	source := c.watch
+	open := c.watch
 	if step.GetResult().GetState() == doproxyv1.Operation_STATE_SUCCEEDED { // this saves a call for each of many pools
-		source = poll(func(context.Context) (*doproxyv1.Operation, error) { return step.GetResult(), nil })
+		open = replay(step.GetResult())
 	} else {
 		c.pools.isStale = true
 	}
-	return c.follow(step, source, c.name+"."+strconv.Itoa(c.done))
+	return c.follow(step, open, c.name+"."+strconv.Itoa(c.done))
 }
 
 // AwaitAgain is like Await, but the server judges the step by the present state, and not by a result that it may have stored.
 func (c *Change) AwaitAgain() (*doproxyv1.Operation, error) {
-	if c.legacy != nil {
-		return c.legacy.await()
-	}
 	step := c.Next()
 	c.done++
 	c.unshown = nil
@@ -137,16 +116,15 @@ func (c *Change) AwaitAgain() (*doproxyv1.Operation, error) {
 }
 
 // follow shows a step, whose operation has a name, until it ends.
-func (c *Change) follow(step *doproxyv1.OperationStep, source Source, name string) (*doproxyv1.Operation, error) {
+func (c *Change) follow(step *doproxyv1.OperationStep, open source, name string) (*doproxyv1.Operation, error) {
 	hint := StatusHint
 	if change.Kind(step.GetKind()).FollowsRollout() {
 		hint = rolloutHint(step.GetSubject())
 	}
 
-	last, err := FollowWith(c.s, source, name, nil, hint)
+	last, err := followSource(c.s, open, name, hint)
 	if err != nil {
-		c.isForgotten = isUnknownOperation(err)
-		return last, err
+		return last, orUnknownResult(c.s, err)
 	}
 	if len(last.GetSteps()) > 0 {
 		c.steps = last.GetSteps()
@@ -157,7 +135,7 @@ func (c *Change) follow(step *doproxyv1.OperationStep, source Source, name strin
 	return last, nil
 }
 
-// watch is a Source that begins with the unshown progress.
+// watch is a source that begins with the unshown progress.
 func (c *Change) watch(ctx context.Context, req *doproxyv1.WatchOperationRequest, options ...grpc.CallOption) (
 	grpc.ServerStreamingClient[doproxyv1.Operation], error,
 ) {

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/doproxy/doproxy/client"
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/session"
@@ -25,11 +27,14 @@ func TestFinishedWaitLeavesTheTerminal(t *testing.T) {
 	}
 	s.Options.Now, s.Options.Terminal = time.Now, func(io.Writer) (int, int, bool) { return 80, 24, true }
 	next := &doproxyv1.Operation{State: doproxyv1.Operation_STATE_RUNNING, Message: "waiting for HAProxy"}
-	source := poll(func(context.Context) (op *doproxyv1.Operation, _ error) {
+	stream := &operationStream{next: func() (op *doproxyv1.Operation, _ error) {
 		op, next = next, &doproxyv1.Operation{State: doproxyv1.Operation_STATE_SUCCEEDED}
 		return op, nil
-	})
-	if _, err := FollowWith(s, source, "settings.ingress", nil); err != nil {
+	}}
+	open := func(context.Context, *doproxyv1.WatchOperationRequest, ...grpc.CallOption) (grpc.ServerStreamingClient[doproxyv1.Operation], error) {
+		return stream, nil
+	}
+	if _, err := followSource(s, open, "settings.ingress"); err != nil {
 		t.Fatal(err)
 	}
 	frames := strings.Split(screen.String(), "\x1b[?25l")

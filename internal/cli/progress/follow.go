@@ -22,13 +22,13 @@ import (
 const StatusHint = "check progress with `doproxy status` or `doproxy events -f`"
 
 // Follow shows an operation's progress until it ends, and returns its last known state, even with an error. name omits "operations/".
-// older is the fallback for nodes without OperationService, and may be nil. fix says how to resume waiting.
-func Follow(s *session.Session, name string, older Source, fix ...string) (*doproxyv1.Operation, error) {
-	return FollowWith(s, s.WatchOperation, name, older, fix...)
+// fix says how to resume waiting.
+func Follow(s *session.Session, name string, fix ...string) (*doproxyv1.Operation, error) {
+	return followSource(s, s.WatchOperation, name, fix...)
 }
 
-// FollowWith is like Follow with a source other than WatchOperation.
-func FollowWith(s *session.Session, watch Source, name string, older Source, fix ...string) (last *doproxyv1.Operation, err error) {
+// followSource is like Follow with a source other than WatchOperation.
+func followSource(s *session.Session, watch source, name string, fix ...string) (last *doproxyv1.Operation, err error) {
 	d := NewDisplay(s)
 	defer d.Close()
 	e := Idempotent
@@ -53,9 +53,6 @@ func FollowWith(s *session.Session, watch Source, name string, older Source, fix
 		return over
 	}
 	err = client.Follow(s.Ctx, s.Client, e, watch, req, seen)
-	if status.Code(err) == codes.Unimplemented && older != nil {
-		err = client.Follow(s.Ctx, s.Client, e, older, req, seen)
-	}
 	frames.end(last, endingOf(s, last, err))
 	d.Close()
 	if err != nil {
@@ -129,8 +126,8 @@ func WaitError(s *session.Session, err error, fix ...string) error {
 	return f
 }
 
-// withoutUnchangedClaim removes the claim that nothing was changed, which only applies to the last attempt. Errors from older servers
-// lack the metadata for this and are returned as they are.
+// withoutUnchangedClaim removes the claim that nothing was changed, which only applies to the last attempt. An error without the
+// metadata for this is returned as it is.
 func withoutUnchangedClaim(err error) error {
 	problem := (&clierr.Failure{Err: err}).Metadata()[api.MetadataProblem]
 	if problem == "" {

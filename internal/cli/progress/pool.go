@@ -53,7 +53,7 @@ func AwaitPoolUnless(
 	s *session.Session, kind string, pool *doproxyv1.Pool, overridden func(*doproxyv1.Pool) string,
 ) (*doproxyv1.Pool, error) {
 	id := output.PoolID(pool.GetName())
-	if _, err := Follow(s, "pools."+id+"."+kind, PollPool(s, pool.GetName(), kind), StatusHint); err != nil {
+	if _, err := Follow(s, "pools."+id+"."+kind, StatusHint); err != nil {
 		return nil, err
 	}
 	now, err := s.Pool(pool.GetName(), false)
@@ -75,8 +75,7 @@ func FollowRollout(s *session.Session, pool string, generation int64) (*doproxyv
 	if generation > 0 {
 		name += "." + strconv.FormatInt(generation, 10)
 	}
-	req := &doproxyv1.WatchRolloutRequest{Name: api.RolloutName(pool), Generation: generation}
-	last, err := Follow(s, name, FromRequest(s, s.WatchRollout, req), rolloutHint(pool))
+	last, err := Follow(s, name, rolloutHint(pool))
 	if err == nil {
 		warnOfSideEffects(s, last.GetRollout())
 	}

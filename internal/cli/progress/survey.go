@@ -1,8 +1,6 @@
 package progress
 
 import (
-	"slices"
-
 	"github.com/doproxy/doproxy/internal/cli/session"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -10,13 +8,10 @@ import (
 // fewPools is the most pools of a file that are read one by one, which is cheaper than listing a large cluster.
 const fewPools = 5
 
-// poolSurvey reads the state of all pools in two calls, so that only those which are still changing need calls of their own. It is an
-// optimization: if the calls fail, or an older node ignores them, it knows no pool.
+// poolSurvey reads the state of all pools in one call. It is an optimization: if that fails, each pool is read on its own.
 type poolSurvey struct {
-	s *session.Session
-	// pools are by name. applied names those whose apply operation had succeeded before they were read.
-	pools              map[string]*doproxyv1.Pool
-	applied            []string
+	s                  *session.Session
+	pools              map[string]*doproxyv1.Pool // by name
 	isEnabled, isStale bool
 }
 
@@ -25,20 +20,15 @@ func newPoolSurvey(s *session.Session, pools int) *poolSurvey {
 }
 
 func (v *poolSurvey) refresh() {
-	v.pools, v.applied, v.isStale = map[string]*doproxyv1.Pool{}, nil, false
+	v.pools = map[string]*doproxyv1.Pool{}
+	v.isStale = false
 	if !v.isEnabled {
 		return
 	}
-	operations, err := v.s.ListOperations(v.s.Ctx, &doproxyv1.ListOperationsRequest{AppliedPools: true})
+
 	req := &doproxyv1.ListPoolsRequest{Full: true, PageSize: 1000}
-	pools, listErr := session.AllPages(v.s, v.s.ListPools, req, &req.PageToken, func(page *doproxyv1.ListPoolsResponse) []*doproxyv1.Pool {
-		v.isEnabled = v.isEnabled && page.GetFull()
-		return page.GetPools()
-	})
-	if v.isEnabled = v.isEnabled && err == nil && listErr == nil; !v.isEnabled {
-		return
-	}
-	v.applied = operations.GetAppliedPools()
+	pools, err := session.AllPages(v.s, v.s.ListPools, req, &req.PageToken, (*doproxyv1.ListPoolsResponse).GetPools)
+	v.isEnabled = err == nil
 	for _, p := range pools {
 		v.pools[p.GetName()] = p
 	}
@@ -57,9 +47,4 @@ func (v *poolSurvey) pool(name string) (*doproxyv1.Pool, error) {
 		v.pools[name] = p
 	}
 	return v.pools[name], nil
-}
-
-// isApplied reports whether a pool is known to need no waiting.
-func (v *poolSurvey) isApplied(name string) bool {
-	return !v.isStale && slices.Contains(v.applied, name)
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/client"
-	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/cli/clierr"
 	"github.com/doproxy/doproxy/internal/cli/command"
 	"github.com/doproxy/doproxy/internal/cli/output"
@@ -290,7 +289,7 @@ func finishChange(s *session.Session, flags changeFlags, verb string, done rollo
 		out["notes"] = done.notes
 	}
 	if flags.wait != nil && flags.wait() && !*flags.dryRun {
-		last, err := progress.FollowStep(s, done.operation, change.ForRollout(pool, done.rollout.GetGeneration()))
+		last, err := progress.FollowStep(s, done.operation)
 		if err != nil {
 			return err
 		}

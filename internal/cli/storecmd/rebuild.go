@@ -75,7 +75,7 @@ func rebuild(s *session.Session, uid string, yes, dryRun bool) error {
 	if done.GetUnknownUid() { // pools recreated from tags have no backend settings
 		until = "adopted"
 	}
-	end, err := progress.Follow(s, fmt.Sprintf("droplets.%d.%s", done.GetDroplets(), until), nil, progress.StatusHint)
+	end, err := progress.Follow(s, fmt.Sprintf("droplets.%d.%s", done.GetDroplets(), until), progress.StatusHint)
 	if err != nil {
 		return err
 	}
