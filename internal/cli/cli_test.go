@@ -335,7 +335,6 @@ func TestPoolsGetGivesWhatApplyTakes(t *testing.T) {
 	}
 	want := proto.Clone(b.fake.pools[0]).(*doproxyv1.Pool)
 	want.Policy = &doproxyv1.Policy{}
-	want.SteadyCostHourlyMicros = nil
 	want.Serving, want.CostHourlyMicros, want.Etag, want.CreateTime = 0, 0, "", nil
 	if !proto.Equal(doc.Pools[0], want) {
 		t.Errorf("came back as %v, want %v", doc.Pools[0], want)

@@ -200,7 +200,6 @@ func (f *fake) count(p *doproxyv1.Pool) *doproxyv1.Pool {
 			p.Starting++
 		}
 	}
-	p.SteadyCostHourlyMicros = new(p.GetCostHourlyMicros())
 	return proto.Clone(p).(*doproxyv1.Pool)
 }
 
@@ -713,7 +712,7 @@ func (f *fake) GetStatus(_ context.Context, req *doproxyv1.GetStatusRequest) (*d
 		res.StoreErrorTime = timestamppb.New(f.now().Add(-12 * time.Second))
 	}
 	for _, p := range f.pools {
-		res.Pools = append(res.Pools, f.count(p))
+		res.Pools = append(res.Pools, f.listedPool(p))
 		res.CostHourlyMicros += p.GetCostHourlyMicros()
 	}
 	res.SteadyCostHourlyMicros = new(res.GetCostHourlyMicros())

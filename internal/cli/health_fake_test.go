@@ -114,9 +114,16 @@ func (f *fake) diagnosisOf(matches func(*pb.Condition) bool) *pb.Diagnosis {
 	return d
 }
 
+// listedPool returns a pool as GetStatus sends it. The caller holds the lock.
+func (f *fake) listedPool(p *pb.Pool) *pb.Pool {
+	p = f.count(p)
+	p.SteadyCostHourlyMicros = new(p.GetCostHourlyMicros())
+	return p
+}
+
 // diagnosedPool returns a pool as GetPool and ListPools send it. A diagnosis that a test has set stays. The caller holds the lock.
 func (f *fake) diagnosedPool(p *pb.Pool) *pb.Pool {
-	p = f.count(p)
+	p = f.listedPool(p)
 	if p.GetDiagnosis() == nil {
 		p.Diagnosis = f.diagnosisOf(func(c *pb.Condition) bool { return c.GetPool() == p.GetName() || problem.AffectsAllPools(c) })
 	}
