@@ -286,8 +286,8 @@ breaking: bin/buf bin/apicheck ## fail if the gRPC API or a documented Go packag
 	exit $$status
 
 .PHONY: record-release
-record-release: ## add this version to the golden files of released versions, once its commit is in internal/testutil/released/commits.txt
-	$(GO) test -vet=off $$(grep -rl --include='*_test.go' -e 'released\.Check' -e 'released\.IsRecording' . | xargs -n1 dirname | sort -u) -run '^TestReleased' -release
+record-release: test-core-programs ## record this version's golden files and freeze a cluster of it, once its commit is in internal/testutil/released/commits.txt
+	$(TEST) $$(grep -rl --include='*_test.go' -e 'released\.Check' -e 'released\.IsRecording' . | xargs -n1 dirname | sort -u) -run '^TestReleased' -release
 	sed -i '/^$$/,$$d' internal/testutil/released/breaks.txt
 
 # $(call PACKAGES_WITH,REGEX) returns the packages whose code matches.

@@ -4,6 +4,7 @@ package certificatestest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -31,6 +32,9 @@ import (
 
 // Options are how an authority is to behave.
 type Options struct {
+	// Host is a loopback address of the caller's own, at which the directory has port 14000 and the DNS server 8053. Without it, they have
+	// free ports of 127.0.0.1.
+	Host string
 	// HTTPPort is the port at which it asks for the answers to challenges.
 	HTTPPort int
 	// Validity is how long certificates live; zero is 90 days.
@@ -61,6 +65,10 @@ func Start(t testing.TB, o Options) *Pebble {
 	t.Helper()
 	programs := []string{need.Built(t, "pebble"), need.Built(t, "pebble-challtestsrv")}
 	ports := []string{freeport.Address(t), freeport.Address(t), freeport.Address(t), freeport.Address(t)}
+	if o.Host != "" {
+		ports[0] = net.JoinHostPort(o.Host, "14000")
+		ports[2] = net.JoinHostPort(o.Host, "8053")
+	}
 	p := &Pebble{
 		t: t, Directory: "https://" + ports[0] + "/dir", management: ports[1], DNS: ports[2], manage: "http://" + ports[3],
 	}
@@ -72,7 +80,7 @@ func Start(t testing.TB, o Options) *Pebble {
 	})
 	p.run(programs[1], nil, "-dnsserver", p.DNS, "-management", ports[3], "-defaultIPv4", "", "-defaultIPv6", "",
 		"-http01", "", "-https01", "", "-tlsalpn01", "", "-doh", "")
-	certificate, key := p.newServerCertificate()
+	certificate, key := p.newServerCertificate(cmp.Or(o.Host, "127.0.0.1"))
 	behind := freeport.Address(t)
 	p.serveFront(ports[0], behind, certificate, key)
 	life := o.Validity
@@ -115,8 +123,8 @@ func (p *Pebble) run(program string, environment []string, arguments ...string) 
 	})
 }
 
-// newServerCertificate writes a certificate for the directory's server, and returns the files of it and its key.
-func (p *Pebble) newServerCertificate() (certificate, key string) {
+// newServerCertificate writes a certificate for the directory's server at a host, and returns the files of it and its key.
+func (p *Pebble) newServerCertificate(host string) (certificate, key string) {
 	p.t.Helper()
 	secret, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -124,7 +132,7 @@ func (p *Pebble) newServerCertificate() (certificate, key string) {
 	}
 	c := &x509.Certificate{
 		SerialNumber: big.NewInt(1), NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
-		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, IsCA: true, BasicConstraintsValid: true,
+		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1), net.ParseIP(host)}, IsCA: true, BasicConstraintsValid: true,
 	}
 	der, err := x509.CreateCertificate(rand.Reader, c, c, secret.Public(), secret)
 	if err != nil {

@@ -104,16 +104,19 @@ func start(t testing.TB, args ...string) *cluster {
 // startWith is start with the cluster of another version's program.
 func startWith(t testing.TB, doproxy string, args ...string) *cluster {
 	t.Helper()
+	c := newCluster(t)
+	c.launch(doproxy, args...)
+	return c
+}
+
+// newCluster makes the folder of a cluster. What runs there ends with the test.
+func newCluster(t testing.TB) *cluster {
+	t.Helper()
 	dir, err := os.MkdirTemp("", "dp") // short, for the Unix sockets
 	if err != nil {
 		t.Fatal(err)
 	}
 	c := &cluster{t: t, dir: dir}
-	args = append([]string{
-		"dev", "--detach", "--state-dir", dir,
-		"--boot-delay", "100ms", "--app-delay", "50ms", "--delete-delay", "100ms", "--list-lag", "50ms",
-		"--sim-arg=--rate-limit-minute=0", // the tests ask often
-	}, args...)
 	t.Cleanup(func() {
 		if t.Failed() {
 			c.dump()
@@ -126,11 +129,21 @@ func startWith(t testing.TB, doproxy string, args ...string) *cluster {
 			t.Error(err)
 		}
 	})
+	return c
+}
+
+// launch runs `doproxy dev` in the cluster's folder.
+func (c *cluster) launch(doproxy string, args ...string) {
+	c.t.Helper()
+	args = append([]string{
+		"dev", "--detach", "--state-dir", c.dir,
+		"--boot-delay", "100ms", "--app-delay", "50ms", "--delete-delay", "100ms", "--list-lag", "50ms",
+		"--sim-arg=--rate-limit-minute=0", // the tests ask often
+	}, args...)
 	if out, err := exec.Command(doproxy, args...).CombinedOutput(); err != nil {
-		t.Fatalf("dev --detach: %v\n%s", err, out)
+		c.t.Fatalf("dev --detach: %v\n%s", err, out)
 	}
 	c.reread()
-	return c
 }
 
 func (c *cluster) reread() {

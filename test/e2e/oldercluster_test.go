@@ -38,9 +38,8 @@ func TestOlderCluster(t *testing.T) {
 	want("web-0")
 
 	spec := strings.Replace(c.ok(0, "pools", "get", "web", "-o", "yaml"), "    backend:\n", "    backend:\n      fall: 4\n", 1)
-	spec = strings.Replace(spec, "debian-12-x64", "ubuntu-24-04-x64", 1) + "    rollout: {min_healthy_time: 1s, weight_ramp: 1s}\n"
 	drained := c.background(0, "node", "drain", c.Nodes[2].Name) // until clients have forgotten its address, as long as the change takes
-	follow("Success: web has 1 droplet, which is serving.", "apply", "-f", c.file("pool.yml", spec))
+	follow("Success: web has 1 droplet, which is serving.", "apply", "-f", c.file("pool.yml", withNewImage(spec)))
 	want("web-4")
 	if r := <-drained; r.code != 0 || !strings.HasSuffix(r.stdout, "is drained and safe to restart.\n") {
 		t.Errorf("doproxy node drain: %+v", r)

@@ -138,8 +138,8 @@ func (c *cluster) print(t testing.TB) []string {
 }
 
 // follows waits until every load balancer spreads over exactly n droplets, and
-// the cloud has no more than these.
-func (c *cluster) follows(n int) {
+// the cloud has no more than these and the named droplets of other pools.
+func (c *cluster) follows(n int, others ...string) {
 	c.t.Helper()
 	hasSurplus := false
 	defer func() {
@@ -149,7 +149,7 @@ func (c *cluster) follows(n int) {
 	}()
 
 	eventually(c.t, fmt.Sprintf("the tier is of %d", n), func() error {
-		have := len(c.droplets())
+		have := len(slices.DeleteFunc(c.droplets(), func(name string) bool { return slices.Contains(others, name) }))
 		hasSurplus = have > n
 		for _, node := range c.Nodes {
 			seen, err := answersUntil(node, func(seen map[string]int, asked int) bool { return len(seen) >= n || asked >= 10*n })

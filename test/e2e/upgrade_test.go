@@ -2,10 +2,12 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"net/http"
-	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -19,7 +21,8 @@ import (
 )
 
 // TestUpgrade: under load and during a rollout, a cluster of the latest release is upgraded node by node, and rolled back node by node.
-// The command lines of both versions scale it throughout. Tokens, backups and audit trails stay valid.
+// The command lines of both versions scale it throughout. Tokens, backups and audit trails stay valid. A container pool keeps its droplets,
+// also the one that is kept for a rollback, and each version serves the routes with match that the other has written.
 //
 //test:part old-releases
 func TestUpgrade(t *testing.T) {
@@ -27,9 +30,11 @@ func TestUpgrade(t *testing.T) {
 	previous, current := program(t, released.Newest().Program("doproxy")), program(t, "doproxy")
 	c := startWith(t, previous, "--desired", "2")
 	c.follows(2)
-	load := startLoad(t, c.Nodes, 50)
-	spec := c.ok(0, "pools", "get", "web", "-o", "yaml") + "    rollout: {min_healthy_time: 1s, weight_ramp: 1s}\n"
-	spec = strings.Replace(spec, "debian-12-x64", "ubuntu-24-04-x64", 1)
+	c.createUpgradedApp(previous)
+	kept := c.dropletIDs() // those of web join them once its rollout is complete
+	maps.DeleteFunc(kept, func(name string, _ int) bool { return !strings.HasPrefix(name, "app-") })
+	load := startLoad(t, append(expectingPool(c.Nodes, "http://shop.test/", "app"), expectingPool(c.Nodes, "http://www.test/", "web")...), 50)
+	spec := withNewImage(c.ok(0, "pools", "get", "web", "-o", "yaml"))
 	c.ok(0, "apply", "--no-wait", "-f", c.file("pools.yml", spec))
 	token := c.token("ci", "--role", "viewer")
 
@@ -37,6 +42,7 @@ func TestUpgrade(t *testing.T) {
 	for _, doproxy := range []string{current, previous} {
 		for i := range c.Nodes {
 			c.replaceAgent(doproxy, i)
+			c.checkKeeps(kept)
 			size++
 			if scale := []string{"scale", fmt.Sprintf("web=%d", size), "--no-wait"}; i == 1 {
 				c.okWith(previous, i, scale...)
@@ -44,30 +50,107 @@ func TestUpgrade(t *testing.T) {
 				c.ok(i, scale...)
 			}
 		}
-		c.follows(size)
+		c.follows(size, "app-0", "app-1")
 		eventually(t, "the rollout is complete", func() error {
 			if out := c.ok(0, "rollout", "history", "web"); !strings.Contains(out, "2: ") || !strings.Contains(out, "complete") {
 				return fmt.Errorf("%s", out)
 			}
 			return nil
 		})
-		if out := c.ok(2, "cluster", "members"); strings.Count(out, "voter") < 3 {
-			t.Errorf("the store has the members\n%s", out)
+		c.checkKeeps(kept)
+		kept = c.dropletIDs()
+		c.checkStoreAndAccess(token)
+		if doproxy == current { // so that the release serves a pool that this version has written
+			c.ok(0, "apply", "-f", c.upgradedAppFile("v2", "POST, PUT"))
 		}
-		if out := c.ok(1, "status"); strings.Contains(out, "unreadable") {
-			t.Errorf("records were set aside:\n%s", out)
-		}
-		if r := c.as(token, 1, "whoami"); !strings.HasPrefix(r.stdout, "token:ci, viewer") {
-			t.Errorf("the token from before the upgrade: %+v", r)
-		}
-		c.ok(1, "audit", "verify", filepath.Join(c.dir, c.Nodes[0].Name, "audit.log"), "--node", c.Nodes[0].Name)
+		c.checkServes(frozen{Exchanges: upgradedExchanges})
 		before := c.ok(0, "backup")
 		c.ok(0, "restore", "--yes", "-f", c.file("backup.yml", c.okWith(previous, 0, "backup")))
 		if after := c.ok(0, "backup"); backupTime.ReplaceAllString(after, "") != backupTime.ReplaceAllString(before, "") {
 			t.Errorf("restoring the released version's backup changed\n%s\nto\n%s", before, after)
 		}
 	}
+
+	c.okWith(previous, 0, "rollout", "undo", "app")
+	c.checkKeeps(map[string]int{"app-0": kept["app-0"]})
+	c.awaitContainer("app-0", "running")
 	load.end()
+}
+
+// withNewImage returns a printed pool with another image and a quick rollout.
+func withNewImage(spec string) string {
+	spec = regexp.MustCompile(`(?m)^    rollout:.*\n(      .*\n)*`).ReplaceAllString(spec, "")
+	return strings.Replace(spec, "debian-12-x64", "ubuntu-24-04-x64", 1) + "    rollout: {min_healthy_time: 1s, weight_ramp: 1s}\n"
+}
+
+// upgradedExchanges tell the pool app's routes from prefixes, once it matches PUT too.
+var upgradedExchanges = []exchange{
+	{http.MethodPut, "http://shop.test/", http.StatusOK, "app"},
+	{http.MethodGet, "http://shop.test/", http.StatusOK, "web"},
+	{http.MethodGet, "http://shop.test/version", http.StatusOK, "app"},
+	{http.MethodGet, "http://shop.test/version/2", http.StatusOK, "web"},
+}
+
+// upgradedAppFile writes the container pool app, which gets the requests for shop.test with some methods.
+func (c *cluster) upgradedAppFile(tag, methods string) string {
+	return c.file("app.yml", fmt.Sprintf(`name: app
+desired: 1
+template: {region: nyc3, size: s-1vcpu-1gb, container: {image: "%s/app:%s"}}
+rollout: {min_healthy_time: 1s, weight_ramp: 1s, keep_previous: 1h}
+backend:
+  check_interval: 1s
+  routes: [{host: shop.test, match: {methods: [%s]}}, {host: shop.test, path: /version, exact: true}]
+`, c.Registry, tag, methods))
+}
+
+// createUpgradedApp creates the pool app and deploys to it, so that app-1 serves and app-0 is kept for a rollback.
+func (c *cluster) createUpgradedApp(doproxy string) {
+	c.t.Helper()
+	for _, tag := range []string{"v1", "v2"} {
+		c.okWith(doproxy, 0, "apply", "-f", c.upgradedAppFile(tag, "POST"))
+	}
+	c.awaitContainer("app-0", "stopped")
+}
+
+func (c *cluster) awaitContainer(droplet, want string) {
+	c.t.Helper()
+	eventually(c.t, "the container of "+droplet+" is "+want, func() error {
+		all, err := c.admin().Droplets(c.t.Context())
+		if err != nil {
+			return err
+		}
+		i := slices.IndexFunc(all, func(d dosim.DropletView) bool { return d.Name == droplet })
+		if i < 0 {
+			return errors.New("the droplet does not exist")
+		}
+		if got := all[i].Container; got != want {
+			return fmt.Errorf("it is %s", got)
+		}
+		return nil
+	})
+}
+
+// expectingPool returns nodes at which a load requests a URL, and counts a response from another pool as a failure.
+func expectingPool(nodes []node, url, pool string) []node {
+	nodes = at(nodes, url)
+	for i, n := range nodes {
+		nodes[i].transport = poolTransport{pool, &http.Transport{DialContext: n.dial, MaxIdleConnsPerHost: 10, IdleConnTimeout: idleTimeout}}
+	}
+	return nodes
+}
+
+type poolTransport struct {
+	pool string
+	next http.RoundTripper
+}
+
+func (p poolTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := p.next.RoundTrip(r)
+	if err != nil || poolOf(response) == p.pool {
+		return response, err
+	}
+	response.Body.Close()
+	return nil, fmt.Errorf("got %s from pool %q, want a response from %q", response.Status, poolOf(response), p.pool)
 }
 
 // TestUpgradeWithHTTPS: the certificates and the ACME account of the last released version survive an upgrade and a rollback. Every node
@@ -78,25 +161,15 @@ func TestUpgradeWithHTTPS(t *testing.T) {
 	ca := certificatestest.Start(t, certificatestest.Options{HTTPPort: dosim.DefaultDropletPort})
 	s := &secured{cluster: startWith(t, previous, "--desired", "1", "--name-server", ca.DNS), authority: ca}
 	s.follows(1)
-	var addresses, names []string
+	var names []string
 	var clients []*http.Client
 	for _, n := range s.Nodes {
-		addresses, clients = append(addresses, hostOf(t, n)), append(clients, s.client(n))
+		clients = append(clients, s.client(n))
 	}
 	order := func(name string) {
 		t.Helper()
 		names = append(names, name)
-		ca.SetAddresses(name, addresses...)
-		https := &pb.Https{Email: "ops@doproxy.test", Names: names, Directory: ca.Directory, DirectoryCa: ca.CA}
-		eventually(t, "HTTPS is configured for "+name, func() error {
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
-			defer cancel()
-			_, err := pb.NewClusterServiceClient(s.connect(s.Nodes[0].GRPC)).UpdateSettings(ctx, &pb.UpdateSettingsRequest{
-				Settings: &pb.Settings{Ingress: &pb.Ingress{Https: https}}, UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"ingress.https"}},
-			})
-			return err
-		})
-		s.served(0, name, len(s.Nodes))
+		s.order(names...)
 	}
 	order(site)
 	first, err := fetch(clients[0], site)
@@ -117,6 +190,28 @@ func TestUpgradeWithHTTPS(t *testing.T) {
 		}
 		order(fmt.Sprintf("new%d.example.com", round))
 	}
+}
+
+// order makes some names the cluster's, and waits until every node has a certificate for the last.
+func (s *secured) order(names ...string) {
+	s.t.Helper()
+	name := names[len(names)-1]
+	var addresses []string
+	for _, n := range s.Nodes {
+		addresses = append(addresses, hostOf(s.t, n))
+	}
+	s.authority.SetAddresses(name, addresses...)
+
+	https := &pb.Https{Email: "ops@doproxy.test", Names: names, Directory: s.authority.Directory, DirectoryCa: s.authority.CA}
+	eventually(s.t, "HTTPS is configured for "+name, func() error {
+		ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+		defer cancel()
+		_, err := pb.NewClusterServiceClient(s.connect(s.Nodes[0].GRPC)).UpdateSettings(ctx, &pb.UpdateSettingsRequest{
+			Settings: &pb.Settings{Ingress: &pb.Ingress{Https: https}}, UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"ingress.https"}},
+		})
+		return err
+	})
+	s.served(0, name, len(s.Nodes))
 }
 
 // replaceAgent stops a node's agent, starts a program in its place, and waits until the node is ready.
