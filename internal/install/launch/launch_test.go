@@ -44,6 +44,10 @@ func checkMade(t *testing.T, w *world) {
 	want["tags"] = []string{
 		"doproxy-lb:doproxy", "doproxy-lb:doproxy:ip:" + strings.ReplaceAll(have["reserved_ips"][0], ".", "-"), "doproxy-lb:doproxy:uid:" + testUID,
 	}
+	for _, m := range w.shell.machines {
+		want["tags"] = append(want["tags"], provision.HostKeyTag(defaultName, m.hostKey.Public))
+	}
+	slices.Sort(want["tags"])
 	if !reflect.DeepEqual(have, want) {
 		t.Errorf("the account has %v, want %v", have, want)
 	}
