@@ -441,12 +441,10 @@ type Meta struct {
 	// Former are the uids of clusters that this one has replaced in its store, by
 	// request. Nodes that knew one of them follow this one.
 	Former []string `json:"former,omitempty"`
-	// HasRoles says that the cluster began when callers of the API had roles already. In one that is older, client
-	// certificates of the operator's own authority keep the access that they had, until somebody gives roles to them.
-	HasRoles bool `json:"has_roles,omitempty"`
-	// ModernCiphers is the default of ingress.https.ciphers. Older clusters lack it, so that an upgrade locks out no client.
+	// HasRoles, ModernCiphers and AbortsOnClose select no default. New records have them because the previous release, as a leader or
+	// after a downgrade, uses unsafe defaults without them.
+	HasRoles      bool `json:"has_roles,omitempty"`
 	ModernCiphers bool `json:"modern_ciphers,omitempty"`
-	// AbortsOnClose is the default of backend.abort_on_close. Older clusters lack it, so that their clients may still half-close.
 	AbortsOnClose bool `json:"aborts_on_close,omitempty"`
 	// HashKey is the secret key of the hashes that stand for secrets, in hex: see HashSecret. A cluster that is older than
 	// it gets one from the first agent that knows it.

@@ -85,8 +85,7 @@ func EnsureMeta(ctx context.Context, store Store, keys Keys) (Meta, error) {
 		if marker, err := Get(ctx, store, keys.Migration()); err != nil || marker.Mod != 0 {
 			return Meta{}, cmp.Or(err, errArriving)
 		}
-		m := Meta{UID: newUID(), Schema: Schema, Created: time.Now().UTC().Truncate(time.Second), HasRoles: true, HashKey: NewHashKey(),
-			ModernCiphers: true, AbortsOnClose: true}
+		m := NewMeta(newUID(), time.Now().UTC().Truncate(time.Second))
 		var txn Txn
 		txn.Add(Put(keys, &m))
 		txn.Guards = append(txn.Guards, Guard{Key: keys.Migration()})
@@ -97,6 +96,11 @@ func EnsureMeta(ctx context.Context, store Store, keys Keys) (Meta, error) {
 			return Meta{}, err
 		}
 	}
+}
+
+// NewMeta returns the meta record of a new or rebuilt cluster.
+func NewMeta(uid string, created time.Time) Meta {
+	return Meta{UID: uid, Schema: Schema, Created: created, HashKey: NewHashKey(), HasRoles: true, ModernCiphers: true, AbortsOnClose: true}
 }
 
 // movedSchema is added to the schema of an inventory that moved.

@@ -135,6 +135,10 @@ func TestRebuildWhatIsNotRemembered(t *testing.T) {
 	c := newCluster(t, 2)
 	const lost = "0123456789ab"
 	begun := c.meta().UID
+	c.write(func(txn *inventory.Txn) {
+		old := inventory.Meta{UID: begun, Schema: inventory.Schema, Mod: c.nodes[0].mirror.State().Meta.Mod}
+		txn.Add(inventory.Put(keys, &old))
+	})
 	c.apply(webPool())
 	client := c.nodes[0].cluster
 	before := c.contents()
@@ -152,6 +156,9 @@ func TestRebuildWhatIsNotRemembered(t *testing.T) {
 	done := must(client.Rebuild(ctx, &pb.RebuildRequest{Uid: lost}))
 	if !done.UnknownUid || len(done.Pools) != 1 || done.Droplets != 5 || c.meta().UID != lost || c.meta().Rebuilt.IsZero() {
 		t.Errorf("rebuilt %v, meta %+v", done, c.meta())
+	}
+	if m := c.meta(); !m.HasRoles || !m.ModernCiphers || !m.AbortsOnClose {
+		t.Errorf("got the meta record %+v, want one in which the previous release finds the safe defaults", m)
 	}
 	for _, n := range c.nodes {
 		wake, cancel := n.mirror.Subscribe()

@@ -49,7 +49,7 @@ func (a *agent) newServer(local server.Local, trail *audit.Trail) (*server.Serve
 	service := server.Options{
 		Cluster: a.cfg.Cluster, Node: a.cfg.Node, Store: a.store, Leaser: a.store, Keys: a.keys,
 		Mirror: a.mirror, Journal: a.journal, Local: local, Logger: a.logger, Target: ingress.Target,
-		StoreName: a.cfg.Store, Conditions: a.conditions, Webhooks: a, Trail: trail, Quotas: a.metrics.quotas,
+		StoreName: a.cfg.Store, Conditions: a.storeConditions, Webhooks: a, Trail: trail, Quotas: a.metrics.quotas,
 		Roles: a.cfg.API.Roles, Worker: a.cfg.HAProxy.Global.User, Statistics: a.statistics, Registry: a.o.Registry,
 		PageURL: a.pageURL(), Certificate: a.o.Certificate, OnAuthorities: a.reporter.SetAuthorities, Sealer: a.o.Membership,
 		Secrets: a.secrets, Units: a.o.Units, CredentialState: a.credentialState,
@@ -69,26 +69,6 @@ func (a *agent) newServer(local server.Local, trail *audit.Trail) (*server.Serve
 		service.Migrator = &migrator{keys: a.keys, stores: a.o.Stores}
 	}
 	return server.New(service)
-}
-
-// conditions returns what this node knows, and the leader may not.
-func (a *agent) conditions() []inventory.Condition {
-	return append(a.storeConditions(), a.accessConditions()...)
-}
-
-// accessConditions reports client certificates that may do everything because they are older than roles.
-func (a *agent) accessConditions() []inventory.Condition {
-	state, security := a.mirror.State(), a.cfg.API.TLS
-	if security == nil || security.ClientCAFile == "" || !a.cfg.API.Roles.LackCertificates(state) {
-		return nil
-	}
-	return []inventory.Condition{{
-		Key: string(condition.AccessCertificatesWithoutRoles) + "/" + a.cfg.Node, Type: condition.AccessCertificatesWithoutRoles,
-		Node: a.cfg.Node, Since: a.started,
-		Message: "every client certificate from the CA in " + security.ClientCAFile + " has full access, because no certificate roles " +
-			"are configured",
-		Fix: "assign roles in api.roles of doproxy.yml, such as `certificate:alice: operator`, or `certificate:*: admin` for all",
-	}}
 }
 
 // storeConditions returns what this node cannot write into the store: that the store

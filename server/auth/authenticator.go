@@ -61,9 +61,6 @@ func (a *Authenticator) identify(c Connection, authorization string) (Identity, 
 		return identifyCertificate(a.State(), c.TLS.PeerCertificates[0], a.Now())
 	case c.TLS != nil && len(c.TLS.VerifiedChains) > 0:
 		identity := a.Roles.ofCertificate(c.TLS.PeerCertificates[0].Subject.CommonName)
-		if a.Roles.LackCertificates(a.State()) {
-			identity.Role = inventory.RoleAdmin
-		}
 		identity.check = func(st *inventory.State, _ time.Time) error { return checkMember(st) }
 		return identity, identity.check(a.State(), a.Now())
 	}
@@ -87,17 +84,6 @@ func (r Roles) ofUser(p SocketPeer) Identity {
 		}
 	}
 	return Identity{Name: name, Role: cmp.Or(role, r["user:*"])}
-}
-
-// LackCertificates says whether client certificates still have all access, as they had before there were roles: in a cluster
-// that is older than roles, as long as no certificate is given one.
-func (r Roles) LackCertificates(st *inventory.State) bool {
-	for who := range r {
-		if strings.HasPrefix(who, "certificate:") {
-			return false
-		}
-	}
-	return st.Meta != nil && !st.Meta.HasRoles
 }
 
 func (r Roles) ofCertificate(name string) Identity {

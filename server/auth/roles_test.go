@@ -49,7 +49,7 @@ func TestRoles(t *testing.T) {
 
 		"a certificate without a role":               {auth.DefaultRoles, newer, certificate("alice"), "certificate:alice", inventory.RoleNone},
 		"a certificate with one":                     {auth.Roles{"certificate:alice": inventory.RoleOperator}, newer, certificate("alice"), "certificate:alice", inventory.RoleOperator},
-		"a certificate in a cluster older than them": {auth.DefaultRoles, older, certificate("alice"), "certificate:alice", inventory.RoleAdmin},
+		"a certificate in a cluster older than them": {auth.DefaultRoles, older, certificate("alice"), "certificate:alice", inventory.RoleNone},
 		"there, once another one has a role":         {auth.Roles{"certificate:bob": inventory.RoleAdmin}, older, certificate("alice"), "certificate:alice", inventory.RoleNone},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -4,15 +4,14 @@ import "github.com/doproxy/doproxy/inventory"
 
 // Types about credentials, secrets and the audit log.
 const (
-	AccessCertificatesWithoutRoles inventory.EventType = "access.certificates_without_roles"
-	AccessExpiring                 inventory.EventType = "access.expiring"
-	AuditCut                       inventory.EventType = "audit.cut"
-	AuditFailing                   inventory.EventType = "audit.failing"
-	SecretsLost                    inventory.EventType = "secrets.lost"
-	SecretsReverted                inventory.EventType = "secrets.reverted"
-	TokenExcessScopes              inventory.EventType = "token.excess_scopes"
-	TokenMissingScopes             inventory.EventType = "token.missing_scopes"
-	TokenRejected                  inventory.EventType = "token.rejected"
+	AccessExpiring     inventory.EventType = "access.expiring"
+	AuditCut           inventory.EventType = "audit.cut"
+	AuditFailing       inventory.EventType = "audit.failing"
+	SecretsLost        inventory.EventType = "secrets.lost"
+	SecretsReverted    inventory.EventType = "secrets.reverted"
+	TokenExcessScopes  inventory.EventType = "token.excess_scopes"
+	TokenMissingScopes inventory.EventType = "token.missing_scopes"
+	TokenRejected      inventory.EventType = "token.rejected"
 
 	AccessAuthoritiesRetired inventory.EventType = "access.authorities_retired"
 	AccessAuthorityRotated   inventory.EventType = "access.authority_rotated"
@@ -25,11 +24,6 @@ const (
 )
 
 var accessTypes = []Entry{
-	{
-		Type: AccessCertificatesWithoutRoles, Kind: Condition, Severity: Warning,
-		Meaning: "Client certificates from a CA in api.tls have full access because they have no roles.",
-		Fix:     "Assign roles in api.roles.",
-	},
 	{
 		Type: AccessExpiring, Kind: Condition, Severity: Warning,
 		Meaning: "An API token or a client certificate expires soon.",

@@ -121,13 +121,12 @@ func (r *rebuilder) plan(ctx context.Context, listing inventory.Listing, known *
 	if droplets > 0 {
 		return nil, storeNotEmpty(fmt.Sprintf("the records of %d droplets", droplets))
 	}
-	meta := inventory.Meta{UID: uid, Schema: inventory.Schema, Created: r.now, Rebuilt: r.now, HashKey: inventory.NewHashKey()}
-	meta.ModernCiphers = known.Meta == nil || known.Meta.ModernCiphers // as in a new cluster, until a backup restores it
-	meta.AbortsOnClose = known.Meta == nil || known.Meta.AbortsOnClose
+	meta := inventory.NewMeta(uid, r.now)
+	meta.Rebuilt = r.now
 	if known.Meta != nil && known.Meta.HashKey != "" { // hashes in backups stay valid
 		meta.HashKey = known.Meta.HashKey
 	}
-	meta.HasRoles, meta.AwaitsRestore = known.Meta != nil && known.Meta.HasRoles, r.tagged != nil
+	meta.AwaitsRestore = r.tagged != nil
 	r.hashes = &meta
 	if kv, ok := r.stored[keys.Meta()]; ok {
 		present, err := inventory.Decode[inventory.Meta](keys, kv)
