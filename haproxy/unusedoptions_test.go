@@ -83,13 +83,14 @@ func TestTemplateWarning(t *testing.T) {
 func TestTemplateWarningOfCiphers(t *testing.T) {
 	cfg := newRig(t).cfg
 	cfg.Binds = []haproxy.Bind{{Address: "127.0.0.1:443", Certificate: "/site.pem"}}
-	for _, isExplicit := range []bool{false, true} {
-		cfg.ModernCiphers, cfg.ExplicitModernCiphers = !isExplicit, isExplicit
-		for condition, want := range map[string]bool{".ModernCiphers": false, "false": isExplicit} {
-			custom := must(haproxy.ParseTemplate(strings.ReplaceAll(haproxy.DefaultTemplate(), ".ModernCiphers", condition)))
-			if got := haproxy.TemplateWarning(custom, cfg); strings.Contains(got, "ignores ingress.https.ciphers") != want {
-				t.Errorf("explicit %t, with {{ if %s }}: the warning is %q", isExplicit, condition, got)
-			}
+	cfg.ModernCiphers = true
+	for condition, want := range map[string]bool{".ModernCiphers": false, "false": true} {
+		custom := must(haproxy.ParseTemplate(strings.ReplaceAll(haproxy.DefaultTemplate(), ".ModernCiphers", condition)))
+		if _, err := haproxy.Render(custom, cfg); err != nil {
+			t.Errorf("with {{ if %s }}: got %v, want no error", condition, err)
+		}
+		if got := haproxy.TemplateWarning(custom, cfg); strings.Contains(got, "ignores ingress.https.ciphers") != want {
+			t.Errorf("with {{ if %s }}: got the warning %q, want one: %t", condition, got, want)
 		}
 	}
 }

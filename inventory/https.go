@@ -37,8 +37,8 @@ type HTTPS struct {
 	DNSChallenge []string `json:"dns_challenge,omitempty" none:"only wildcards" check:"host" fold:"host" most:"100"`
 	// PlainHTTP are hosts that get neither the automatic redirect to HTTPS nor HSTS.
 	PlainHTTP []string `json:"plain_http,omitempty" none:"none" check:"host" fold:"host" most:"100"`
-	// Ciphers overrides Meta.ModernCiphers.
-	Ciphers string `json:"ciphers,omitempty" oneof:"modern compatible" none:"modern in a new cluster"`
+	// Ciphers selects the TLS ciphers. See State.UsesModernCiphers.
+	Ciphers string `json:"ciphers,omitempty" oneof:"modern compatible" none:"modern"`
 	// CustomOnly turns ACME off.
 	CustomOnly bool `json:"custom_only,omitempty"`
 }

@@ -18,8 +18,6 @@ func (h *HTTPS) KeepsPlainHTTP(host string) bool {
 
 // UsesModernCiphers reports whether clients need TLS 1.2 or later, with forward secrecy and an AEAD cipher.
 func (s *State) UsesModernCiphers() bool {
-	if h := s.Settings.Ingress.HTTPS; h != nil && h.Ciphers != "" {
-		return h.Ciphers == "modern"
-	}
-	return s.Meta != nil && s.Meta.ModernCiphers
+	h := s.Settings.Ingress.HTTPS
+	return h == nil || h.Ciphers != "compatible"
 }

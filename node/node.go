@@ -102,7 +102,6 @@ type entrance struct {
 	maxHeader                     int
 	https                         *haproxy.HTTPS
 	modernCiphers                 bool
-	explicitCiphers               bool
 	clientCA                      string
 	maxClientConnections          int
 	abortsOnClose                 bool
@@ -113,7 +112,7 @@ func entranceOf(state *inventory.State) entrance {
 	in := &state.Settings.Ingress
 	return entrance{
 		prefixes(in.TrustedProxies), prefixes(in.ProxyProtocol), in.StripProxyHeaders, in.MaxHeaderKiB << 10, httpsOf(state),
-		state.UsesModernCiphers(), in.HTTPS != nil && in.HTTPS.Ciphers != "", in.ClientCA,
+		state.UsesModernCiphers(), in.ClientCA,
 		in.MaxConnectionsPerClient, state.Meta != nil && state.Meta.AbortsOnClose, hostcert.HeldRedirects(state),
 	}
 }
@@ -131,7 +130,7 @@ func (e entrance) set(cfg *haproxy.Config) {
 	cfg.AbortsOnClose = e.abortsOnClose
 	cfg.TrustedProxies, cfg.ProxyProtocol, cfg.MaxHeader, cfg.HTTPS = e.trustedProxies, e.proxyProtocol, e.maxHeader, e.https
 	cfg.StripProxyHeaders = e.stripProxyHeaders
-	cfg.ModernCiphers, cfg.ExplicitModernCiphers = e.modernCiphers && !e.explicitCiphers, e.modernCiphers && e.explicitCiphers
+	cfg.ModernCiphers = e.modernCiphers
 }
 
 // served returns a state whose pools serve the hosts whose redirects wait for a certificate.

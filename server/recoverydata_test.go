@@ -2,6 +2,7 @@ package server_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -53,11 +54,11 @@ func TestRecoveryData(t *testing.T) {
 	})
 	restore("a backup from after the rebuild", 0)
 
-	wasModern := n.mirror.State().Meta.ModernCiphers
+	req.Secret = strings.Replace(req.Secret, `"modern_ciphers":true`, `"modern_ciphers":false`, 1) // as in an old cluster's backup
 	c.write(func(txn *inventory.Txn) {
 		meta, adopted := *n.mirror.State().Meta, *n.mirror.State().Droplets.Get(protected.Name)
+		meta.ModernCiphers = true
 		meta.Rebuilt, meta.HashKey, adopted.Protected = time.Now().UTC(), inventory.NewHashKey(), false
-		meta.ModernCiphers = !wasModern
 		txn.Add(inventory.Put(keys, &meta))
 		txn.Add(inventory.Put(keys, &adopted))
 	})
@@ -65,8 +66,8 @@ func TestRecoveryData(t *testing.T) {
 	if st := n.mirror.State(); !st.Droplets.Get(protected.Name).Protected || hashKey != "" && st.Meta.HashKey != hashKey {
 		t.Errorf("the droplet is %+v, and the cluster %+v", st.Droplets.Get(protected.Name), st.Meta)
 	}
-	if n.mirror.State().Meta.ModernCiphers != wasModern {
-		t.Error("the default ciphers were not restored")
+	if !n.mirror.State().Meta.ModernCiphers {
+		t.Error("got modern_ciphers false from the backup, want true")
 	}
 	each(revoke)
 	restore("a second restore", 0)

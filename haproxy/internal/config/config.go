@@ -35,10 +35,10 @@ type Config struct {
 	TLSAddresses []string
 	// HTTPS has HAProxy show the certificates of Sync.SetCertificates. Nil: it does not.
 	HTTPS *HTTPS `option:"ingress.https"`
-	// ModernCiphers restricts TLS clients to forward secrecy and AEAD ciphers. A custom template may set its own.
-	ModernCiphers bool
-	// ExplicitModernCiphers replaces ModernCiphers if the operator chose them, so that a template that ignores them gets a warning.
-	ExplicitModernCiphers bool `json:",omitempty" option:"ingress.https.ciphers"`
+	// ModernCiphers restricts TLS clients to forward secrecy and AEAD ciphers.
+	ModernCiphers bool `option:"ingress.https.ciphers"`
+	// ExplicitModernCiphers stands for ModernCiphers in a Snapshot that an earlier version has saved.
+	ExplicitModernCiphers bool `json:",omitempty"`
 
 	// ClientCA has the PEM certificates of the CAs that sign client certificates.
 	ClientCA string `json:",omitempty" option:"ingress.client_ca"`

@@ -26,9 +26,8 @@ type recoveryData struct {
 	HashKey string `json:"hash_key"`
 	// Rebuilt is the cluster's Meta.Rebuilt. A backup from after the last rebuild has only credentials that were not lost.
 	Rebuilt time.Time `json:"rebuilt,omitzero"`
-	// ModernCiphers is the cluster's Meta.ModernCiphers. Older backups lack it.
-	ModernCiphers *bool `json:"modern_ciphers,omitempty"`
-	// AbortsOnClose is its Meta.AbortsOnClose.
+	// ModernCiphers and AbortsOnClose are written as true and never read. The previous release restores them into its meta record.
+	ModernCiphers bool `json:"modern_ciphers,omitempty"`
 	AbortsOnClose bool `json:"aborts_on_close,omitempty"`
 	// Tokens and Certificates have only the hashes of credentials.
 	Tokens       []*inventory.Token       `json:"tokens,omitempty"`
@@ -49,7 +48,7 @@ func exportRecoveryData(st *inventory.State, keys secrets.Backup) *pb.ExportResp
 	data := recoveryData{UID: st.Meta.UID, HashKey: st.Meta.HashKey, Rebuilt: st.Meta.Rebuilt, Protected: map[string]int64{}}
 	data.SecretKeys = keys
 	data.Withdrawn = exportWithdrawals(st)
-	data.ModernCiphers = &st.Meta.ModernCiphers
+	data.ModernCiphers = true
 	data.AbortsOnClose = st.Meta.AbortsOnClose
 	for _, name := range slices.Sorted(st.Tokens.Keys()) {
 		data.Tokens = append(data.Tokens, st.Tokens.Get(name))
@@ -190,9 +189,6 @@ func (s *Service) decideRecovery(st *inventory.State, data *recoveryData) (d txn
 	meta := *st.Meta
 	meta.AwaitsRestore, meta.HashKey = false, cmp.Or(data.HashKey, meta.HashKey)
 	meta.AbortsOnClose = data.AbortsOnClose
-	if data.ModernCiphers != nil {
-		meta.ModernCiphers = *data.ModernCiphers
-	}
 	d.Txn.Add(inventory.Put(s.Store.Keys, &meta))
 	return d
 }
