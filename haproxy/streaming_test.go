@@ -222,7 +222,7 @@ func TestEventsAreNotHeld(t *testing.T) {
 	}
 }
 
-// TestClientLeaves: its request ends and frees its slot, over both versions of HTTP. Older clusters let clients half-close instead.
+// TestClientLeaves: its request ends and frees its slot, over both versions of HTTP. Without that, clients may half-close.
 func TestClientLeaves(t *testing.T) {
 	t.Parallel()
 	p, app := newStreamingPool(t)
@@ -242,7 +242,7 @@ func TestClientLeaves(t *testing.T) {
 	}
 
 	for name, keepHalfClose := range map[string]func(*scenePool){
-		"an older cluster":      func(p *scenePool) { p.cfg.AbortsOnClose = false },
+		"the default off":       func(p *scenePool) { p.cfg.AbortsOnClose = false },
 		"abort_on_close: false": func(p *scenePool) { p.AbortOnClose = new(false) },
 	} {
 		p, _ := newStreamingPool(t)

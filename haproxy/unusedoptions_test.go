@@ -94,3 +94,28 @@ func TestTemplateWarningOfCiphers(t *testing.T) {
 		}
 	}
 }
+
+// A template without `option abortonclose` always loads. It gets a warning, unless no pool needs the option.
+func TestTemplateWithoutAbortOnClose(t *testing.T) {
+	cfg := newRig(t).cfg
+	cfg.AbortsOnClose = true
+	custom := must(haproxy.ParseTemplate(formerTemplate))
+	for name, test := range map[string]struct {
+		setting      *bool
+		wantsWarning bool
+	}{"unset": {nil, true}, "true": {new(true), true}, "false": {new(false), false}} {
+		cfg.Backends[0].Options.AbortOnClose = test.setting
+		if _, err := haproxy.Render(custom, cfg); err != nil {
+			t.Errorf("%s: got %v, want no error", name, err)
+		}
+		if got := haproxy.TemplateWarning(custom, cfg); strings.Contains(got, "ignores backend.abort_on_close") != test.wantsWarning {
+			t.Errorf("%s: got the warning %q, want one: %t", name, got, test.wantsWarning)
+		}
+	}
+
+	alwaysAborts := must(haproxy.ParseTemplate(strings.Replace(formerTemplate, "\ndefaults\n", "\ndefaults\n    option abortonclose\n", 1)))
+	cfg.Backends[0].Options.AbortOnClose = new(false)
+	if _, err := haproxy.Render(alwaysAborts, cfg); err == nil {
+		t.Error("got no error for a template that aborts although the pool says false, want one")
+	}
+}

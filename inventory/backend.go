@@ -118,6 +118,6 @@ type Backend struct {
 	RequestHeadersFrom map[string]string `json:"request_headers_from,omitempty" none:"none" check:"header_source" most:"20" traits:"staged deployer public http backend moves"`
 	// MaxRequestsPerClient limits the requests that each client has in progress on a node.
 	MaxRequestsPerClient int `json:"max_requests_per_client,omitempty" none:"no limit" zero:"no limit" min:"1" max:"1000000" traits:"staged deployer public http frontend moves"`
-	// AbortOnClose overrides Meta.AbortsOnClose.
-	AbortOnClose *bool `json:"abort_on_close,omitempty" none:"true in a new cluster" traits:"staged deployer public http backend stays"`
+	// AbortOnClose ends a request when its client closes the connection.
+	AbortOnClose *bool `json:"abort_on_close,omitempty" none:"true" traits:"staged deployer public http backend stays"`
 }

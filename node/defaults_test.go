@@ -24,3 +24,9 @@ func TestOldClusterGetsModernCiphers(t *testing.T) {
 		}
 	}
 }
+
+func TestOldClusterAbortsOnClose(t *testing.T) {
+	if !configOfOldCluster(nil).AbortsOnClose {
+		t.Error("got abort_on_close false, want true")
+	}
+}

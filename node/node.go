@@ -104,7 +104,6 @@ type entrance struct {
 	modernCiphers                 bool
 	clientCA                      string
 	maxClientConnections          int
-	abortsOnClose                 bool
 	heldRedirects                 []string
 }
 
@@ -113,7 +112,7 @@ func entranceOf(state *inventory.State) entrance {
 	return entrance{
 		prefixes(in.TrustedProxies), prefixes(in.ProxyProtocol), in.StripProxyHeaders, in.MaxHeaderKiB << 10, httpsOf(state),
 		state.UsesModernCiphers(), in.ClientCA,
-		in.MaxConnectionsPerClient, state.Meta != nil && state.Meta.AbortsOnClose, hostcert.HeldRedirects(state),
+		in.MaxConnectionsPerClient, hostcert.HeldRedirects(state),
 	}
 }
 
@@ -127,7 +126,7 @@ func prefixes(networks []inventory.Network) (all []netip.Prefix) {
 func (e entrance) set(cfg *haproxy.Config) {
 	cfg.ClientCA = e.clientCA
 	cfg.MaxClientConnections = e.maxClientConnections
-	cfg.AbortsOnClose = e.abortsOnClose
+	cfg.AbortsOnClose = true
 	cfg.TrustedProxies, cfg.ProxyProtocol, cfg.MaxHeader, cfg.HTTPS = e.trustedProxies, e.proxyProtocol, e.maxHeader, e.https
 	cfg.StripProxyHeaders = e.stripProxyHeaders
 	cfg.ModernCiphers = e.modernCiphers

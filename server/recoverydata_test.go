@@ -55,9 +55,11 @@ func TestRecoveryData(t *testing.T) {
 	restore("a backup from after the rebuild", 0)
 
 	req.Secret = strings.Replace(req.Secret, `"modern_ciphers":true`, `"modern_ciphers":false`, 1) // as in an old cluster's backup
+	req.Secret = strings.Replace(req.Secret, `"aborts_on_close":true,`, "", 1)
 	c.write(func(txn *inventory.Txn) {
 		meta, adopted := *n.mirror.State().Meta, *n.mirror.State().Droplets.Get(protected.Name)
 		meta.ModernCiphers = true
+		meta.AbortsOnClose = true
 		meta.Rebuilt, meta.HashKey, adopted.Protected = time.Now().UTC(), inventory.NewHashKey(), false
 		txn.Add(inventory.Put(keys, &meta))
 		txn.Add(inventory.Put(keys, &adopted))
@@ -68,6 +70,9 @@ func TestRecoveryData(t *testing.T) {
 	}
 	if !n.mirror.State().Meta.ModernCiphers {
 		t.Error("got modern_ciphers false from the backup, want true")
+	}
+	if !n.mirror.State().Meta.AbortsOnClose {
+		t.Error("got aborts_on_close false from the backup, want true")
 	}
 	each(revoke)
 	restore("a second restore", 0)

@@ -47,7 +47,7 @@ type Config struct {
 	// MaxClientConnections limits each client's connections. 0 is no limit.
 	MaxClientConnections int `json:",omitempty" option:"ingress.max_connections_per_client" ignored:"error"`
 	// AbortsOnClose is the default of backend.abort_on_close.
-	AbortsOnClose bool `json:",omitempty"`
+	AbortsOnClose bool `json:",omitempty" option:"backend.abort_on_close"`
 	// StripProxyHeaders removes the headers with which proxies describe a client. TrustedProxies implies it for all other senders.
 	StripProxyHeaders bool `option:"ingress.strip_proxy_headers"`
 	// ProxyProtocol are networks whose connections begin with a header of the PROXY protocol, which names the client.

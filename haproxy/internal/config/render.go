@@ -89,6 +89,11 @@ func RenderValid(tmpl *template.Template, cfg *Config) ([]byte, error) {
 	return newView(cfg).execute(tmpl, cfg)
 }
 
+// abortsOnClose reports whether a backend ends the requests whose client has left.
+func (cfg *Config) abortsOnClose(b *Backend) bool {
+	return b.TCPPort == 0 && *cmp.Or(b.Options.AbortOnClose, &cfg.AbortsOnClose)
+}
+
 // newView returns what a template sees of a configuration.
 func newView(cfg *Config) *view {
 	v := &view{
@@ -124,7 +129,7 @@ func newView(cfg *Config) *view {
 		if b.checksAsHTTPS(v.hasTLS()) {
 			bv.HealthCheckRequest += " hdr X-Forwarded-Proto https"
 		}
-		bv.AbortsOnClose = b.TCPPort == 0 && *cmp.Or(b.Options.AbortOnClose, &cfg.AbortsOnClose)
+		bv.AbortsOnClose = cfg.abortsOnClose(&b)
 		bv.owners, bv.trustedProxies = ownersOf(cfg, b.Name), cfg.TrustedProxies
 		bv.GRPCCheckRules = b.grpcCheckRules()
 		v.Backends[i] = bv

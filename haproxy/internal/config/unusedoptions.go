@@ -66,11 +66,26 @@ func newOptionProbe(t *template.Template, cfg *Config) *optionProbe {
 	if data, err := json.Marshal(small); err != nil || json.Unmarshal(data, &p.cfg) != nil {
 		return p
 	}
+	if !strings.Contains(p.rules(t), "abortonclose") {
+		p.mergeAbortOnClose()
+	}
 	p.collect(reflect.ValueOf(&p.cfg), "")
 	for i := range p.cfg.Backends {
 		p.collect(reflect.ValueOf(&p.cfg.Backends[i]), p.cfg.Backends[i].Name)
 	}
 	return p
+}
+
+// mergeAbortOnClose replaces the pools' backend.abort_on_close by the default, for a template that never aborts. That template does what
+// false asks for, and true is only the default written out.
+func (p *optionProbe) mergeAbortOnClose() {
+	isNeeded := false
+	for i := range p.cfg.Backends {
+		b := &p.cfg.Backends[i]
+		isNeeded = isNeeded || p.cfg.abortsOnClose(b)
+		b.Options.AbortOnClose = nil
+	}
+	p.cfg.AbortsOnClose = isNeeded
 }
 
 func (p *optionProbe) collect(v reflect.Value, pool string) {

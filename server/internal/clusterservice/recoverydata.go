@@ -49,7 +49,7 @@ func exportRecoveryData(st *inventory.State, keys secrets.Backup) *pb.ExportResp
 	data.SecretKeys = keys
 	data.Withdrawn = exportWithdrawals(st)
 	data.ModernCiphers = true
-	data.AbortsOnClose = st.Meta.AbortsOnClose
+	data.AbortsOnClose = true
 	for _, name := range slices.Sorted(st.Tokens.Keys()) {
 		data.Tokens = append(data.Tokens, st.Tokens.Get(name))
 	}
@@ -188,7 +188,6 @@ func (s *Service) decideRecovery(st *inventory.State, data *recoveryData) (d txn
 	}
 	meta := *st.Meta
 	meta.AwaitsRestore, meta.HashKey = false, cmp.Or(data.HashKey, meta.HashKey)
-	meta.AbortsOnClose = data.AbortsOnClose
 	d.Txn.Add(inventory.Put(s.Store.Keys, &meta))
 	return d
 }
