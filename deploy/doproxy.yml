@@ -512,7 +512,6 @@ pools:
     #  checks:
     #    - path: /api/orders
     #      status: 200-299
-    #  # A new pool stores 25%. A pool without a stored value has 60%.
     #  max_error_rate: 25%
     #  # The default is 10m in a container pool.
     #  keep_previous: 0s

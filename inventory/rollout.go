@@ -30,7 +30,7 @@ type RolloutPolicy struct {
 	// Checks replace the probe that doproxy would guess. The pointer keeps the policy comparable. See Pool.RolloutChecks.
 	Checks *[]RolloutCheck `json:"checks,omitempty" none:"" most:"5"`
 	// MaxErrorRate is the percentage of requests that a change may fail, such as "25%". See Pool.MaxErrorRate.
-	MaxErrorRate string `json:"max_error_rate,omitempty" none:"60%" check:"percentage"`
+	MaxErrorRate string `json:"max_error_rate,omitempty" none:"25%" check:"percentage"`
 	// KeepPrevious is how long replaced droplets are kept for a rollback. See State.KeepTime.
 	KeepPrevious *Duration `json:"keep_previous,omitempty" none:"10m with a container, otherwise 0s" min:"0s" max:"24h"`
 	// Canary has some droplets of the new template judged before the others are replaced; nil has none.

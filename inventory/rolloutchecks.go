@@ -86,13 +86,7 @@ func (p *Pool) ChecksSetSince(before *Pool, pending []string) (paths []string) {
 	return paths
 }
 
-const (
-	// newPoolErrorRate is the rollout.max_error_rate that a new pool stores, and unsetErrorRate applies to a pool without one.
-	newPoolErrorRate = "25%"
-	unsetErrorRate   = 0.6
-
-	errorRateFeature = "pools/rollout.max_error_rate"
-)
+var defaultErrorRate = schema.Declared[RolloutPolicy, string]("max_error_rate", "none")
 
 var errorRatePattern = regexp.MustCompile(`^[1-9][0-9]?(\.[0-9]{1,2})?%$`)
 
@@ -100,7 +94,7 @@ var errorRatePattern = regexp.MustCompile(`^[1-9][0-9]?(\.[0-9]{1,2})?%$`)
 func (p *Pool) MaxErrorRate() float64 {
 	text := p.maxErrorRateText()
 	if !errorRatePattern.MatchString(text) {
-		return unsetErrorRate
+		text = defaultErrorRate
 	}
 	percent, _ := strconv.ParseFloat(strings.TrimSuffix(text, "%"), 64) // the pattern admits only numbers
 	return percent / 100
@@ -113,28 +107,29 @@ func (s *PoolSpec) maxErrorRateText() string {
 	return s.Rollout.MaxErrorRate
 }
 
-// WithMaxErrorRate fills in the rollout.max_error_rate that a specification omits: that of the stored pool, or the default if the pool is
-// new. An older pool gets none, and so keeps its limit. A pool that was rebuilt from its droplets' tags counts as new, and one from a
-// backup does not.
-func (s *State) WithMaxErrorRate(spec PoolSpec, isRestore bool) PoolSpec {
-	if spec.Worker || spec.maxErrorRateText() != "" {
-		return spec
-	}
-
-	rate := ""
+// WithMaxErrorRate fills in the rollout.max_error_rate that a specification omits with that of the stored pool. A new or rebuilt pool
+// stores the default, because the previous release reads a missing value as 60%.
+func (s *State) WithMaxErrorRate(spec PoolSpec) PoolSpec {
 	stored := s.Pools.Get(spec.Name)
 	if stored != nil {
-		rate = stored.maxErrorRateText()
+		spec = spec.orErrorRate(stored.maxErrorRateText())
 	}
-	isNew := stored == nil || stored.AwaitsSpec()
-	if isNew && !isRestore && s.IsKnownToAll(errorRateFeature) {
-		rate = cmp.Or(rate, newPoolErrorRate)
+	if stored == nil || stored.AwaitsSpec() {
+		return spec.WithDefaultErrorRate()
 	}
-	if rate == "" {
-		return spec
+	return spec
+}
+
+// WithDefaultErrorRate returns the specification with the default of rollout.max_error_rate written out.
+func (s PoolSpec) WithDefaultErrorRate() PoolSpec { return s.orErrorRate(defaultErrorRate) }
+
+// orErrorRate sets rollout.max_error_rate if it is not set. Workers have none.
+func (s PoolSpec) orErrorRate(rate string) PoolSpec {
+	if s.Worker || rate == "" || s.maxErrorRateText() != "" {
+		return s
 	}
 
-	spec.Rollout = new(*cmp.Or(spec.Rollout, new(RolloutPolicy)))
-	spec.Rollout.MaxErrorRate = rate
-	return spec
+	s.Rollout = new(*cmp.Or(s.Rollout, new(RolloutPolicy)))
+	s.Rollout.MaxErrorRate = rate
+	return s
 }

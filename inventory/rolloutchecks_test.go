@@ -71,36 +71,31 @@ func TestRolloutKeysWithoutEffect(t *testing.T) {
 func TestWithMaxErrorRate(t *testing.T) {
 	withRate := func(rate string) PoolSpec { return PoolSpec{Name: "web", Rollout: &RolloutPolicy{MaxErrorRate: rate}} }
 	omitted := PoolSpec{Name: "web"}
-	older := &Node{Name: "lb-1", Features: featureNumbers[errorRateFeature] - 1}
 	for name, test := range map[string]struct {
 		stored *Pool
-		node   *Node
 		spec   PoolSpec
 		want   float64
 
-		isRestore bool
+		wantStored string
 	}{
-		"a new pool":              {spec: omitted, want: 0.25},
-		"a new pool with its own": {spec: withRate("2.5%"), want: 0.025},
-		"beside an older node":    {node: older, spec: omitted, want: 0.6},
-		"an older pool":           {stored: &Pool{PoolSpec: omitted}, spec: omitted, want: 0.6},
-		"a stored rate":           {stored: &Pool{PoolSpec: withRate("10%")}, spec: withRate(""), want: 0.1},
-		"another rate":            {stored: &Pool{PoolSpec: withRate("10%")}, spec: withRate("50%"), want: 0.5},
-		"a rebuilt pool":          {stored: &Pool{PoolSpec: omitted, Stopped: time.Unix(1, 0)}, spec: omitted, want: 0.25},
-		"a restored pool":         {isRestore: true, spec: omitted, want: 0.6},
-		"an older CLI's backup":   {isRestore: true, stored: &Pool{PoolSpec: withRate("10%")}, spec: omitted, want: 0.1},
-		"a worker":                {spec: PoolSpec{Name: "web", Worker: true}, want: 0.6},
+		"a new pool":              {spec: omitted, want: 0.25, wantStored: "25%"},
+		"a new pool with its own": {spec: withRate("2.5%"), want: 0.025, wantStored: "2.5%"},
+		"an older pool":           {stored: &Pool{PoolSpec: omitted}, spec: omitted, want: 0.25},
+		"a stored rate":           {stored: &Pool{PoolSpec: withRate("10%")}, spec: withRate(""), want: 0.1, wantStored: "10%"},
+		"another rate":            {stored: &Pool{PoolSpec: withRate("10%")}, spec: withRate("50%"), want: 0.5, wantStored: "50%"},
+		"a rebuilt pool":          {stored: &Pool{PoolSpec: omitted, Stopped: time.Unix(1, 0)}, spec: omitted, want: 0.25, wantStored: "25%"},
+		"a worker":                {spec: PoolSpec{Name: "web", Worker: true}, want: 0.25},
 	} {
 		st := NewState()
 		if test.stored != nil {
 			st.Pools.Set("web", test.stored)
 		}
-		if test.node != nil {
-			st.Nodes.Set(test.node.Name, test.node)
-		}
 
 		given := test.spec.maxErrorRateText()
-		p := Pool{PoolSpec: st.WithMaxErrorRate(test.spec, test.isRestore)}
+		p := Pool{PoolSpec: st.WithMaxErrorRate(test.spec)}
+		if got := p.maxErrorRateText(); got != test.wantStored {
+			t.Errorf("%s: got the stored value %q, want %q", name, got, test.wantStored)
+		}
 		if got := p.MaxErrorRate(); got != test.want {
 			t.Errorf("%s: got %v, want %v", name, got, test.want)
 		}

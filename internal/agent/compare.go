@@ -61,7 +61,7 @@ func comparePool(cfg *config.Config, state *inventory.State, p config.Pool) []fi
 	if have == nil {
 		return []filePart{pool}
 	}
-	want := &inventory.Pool{PoolSpec: state.WithMaxErrorRate(withStoredContainer(p.PoolSpec, have), false), Desired: have.Desired}
+	want := &inventory.Pool{PoolSpec: state.WithMaxErrorRate(withStoredContainer(p.PoolSpec, have)), Desired: have.Desired}
 	if p.Name == config.OldPool && cfg.InventoryFile != "" {
 		want.Max = max(want.Max, have.Max) // it was made large enough for the old inventory
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/test/agenttest"
@@ -21,6 +22,19 @@ func (c migrationRig) wantRolloutKeys(when, checks string, rate float64) {
 	}
 	if got := c.pool().MaxErrorRate(); got != rate {
 		c.t.Errorf("%s: got the error rate %v, want %v", when, got, rate)
+	}
+}
+
+// wantSameDroplets checks that the pool shop keeps its template's hash and its droplets, for some time after a step.
+func (c migrationRig) wantSameDroplets(step func()) {
+	c.t.Helper()
+	describe := func() string { return fmt.Sprint(c.pool().Template.Hash(), c.Droplets("shop")) }
+	want := describe()
+
+	step()
+	time.Sleep(2 * time.Minute)
+	if got := describe(); got != want {
+		c.t.Errorf("got the hash and droplets %s, want %s", got, want)
 	}
 }
 
@@ -62,18 +76,21 @@ func TestRollbackKeepsRolloutKeys(t *testing.T) {
 }
 
 //test:tier full (slow)
-func TestOlderPoolGetsNoErrorRate(t *testing.T) {
+func TestPoolWithoutStoredErrorRateGetsTheDefault(t *testing.T) {
 	runMigrations(t, 1, func(c migrationRig) {
 		c.expect(0, "apply"+c.rolloutFile("v1", ""))
 		c.ChangePool("shop", func(p *inventory.Pool, _ []*inventory.Droplet) { p.Rollout = nil })
-		c.expect(0, "apply"+c.rolloutFile("v1", ""), "shop: unchanged")
+		c.wantRolloutKeys("as it is stored", "[]", 0.25)
+		c.wantSameDroplets(func() { c.expect(0, "apply"+c.rolloutFile("v1", ""), "shop: unchanged") })
+		c.expect(0, "apply --dry-run"+c.rolloutFile("v1", "max_error_rate: 60%"), "25% (default) → 60%")
+		c.expect(0, "apply --dry-run"+c.rolloutFile("v1", "max_error_rate: 25%")+c.asCI(), "shop: unchanged")
 		c.expect(0, "deploy shop shop:v2")
-		c.wantRolloutKeys("after a deploy", "[]", 0.6)
+		c.wantRolloutKeys("after a deploy", "[]", 0.25)
 
 		backup := writeFile(t, c.Doproxy("backup", "--secrets"))
 		c.expect(0, "pool delete shop --delete-droplets")
 		c.expect(0, "restore --yes --no-wait -f "+backup)
-		c.wantRolloutKeys("after a restore", "[]", 0.6)
+		c.wantRolloutKeys("after a restore", "[]", 0.25)
 	})
 }
 

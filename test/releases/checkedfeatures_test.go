@@ -55,7 +55,7 @@ func TestRestoredPoolKeepsItsRolloutKeys(t *testing.T) {
 		rate   float64
 	}{
 		"with a rate": {backup, 0.05},
-		"without one": {strings.ReplaceAll(backup, "max_error_rate:", "# max_error_rate:"), 0.6},
+		"without one": {strings.ReplaceAll(backup, "max_error_rate:", "# max_error_rate:"), 0.25},
 	} {
 		t.Run(name, func(t *testing.T) {
 			runEmpty(t, 1, works, func(s site) {

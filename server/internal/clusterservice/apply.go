@@ -275,11 +275,8 @@ func (s *Service) planPool(ctx context.Context, st *inventory.State, w *edit.Poo
 	}
 	next, err := s.Editor.PlanPool(ctx, st, w, tx)
 	if err == nil && before != nil {
-		allowed := before.PoolSpec
-		if w.Deploy == nil { // a rebuilt pool gets the default, which is not the caller's change
-			allowed = st.WithMaxErrorRate(allowed, w.IsRestore())
-		}
-		err = identity.CheckPoolChange(&allowed, &next.PoolSpec)
+		// A default that is written out is not the caller's change.
+		err = identity.CheckPoolChange(new(before.WithDefaultErrorRate()), new(next.WithDefaultErrorRate()))
 	}
 	return next, err
 }

@@ -165,7 +165,7 @@ func (e *Editor) PlanPool(ctx context.Context, st *inventory.State, asked *PoolR
 		return nil, err
 	}
 	if w.Deploy == nil {
-		w.Spec = st.WithMaxErrorRate(w.Spec, w.IsRestore())
+		w.Spec = st.WithMaxErrorRate(w.Spec)
 	}
 	w.Result.Warnings = append(w.Result.Warnings, w.warnings(st.Meta, p)...)
 	asked.Result = w.Result
