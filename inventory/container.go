@@ -38,9 +38,8 @@ type Container struct {
 	StopSignal   string   `json:"stop_signal,omitempty" none:"the image's" check:"signal"`
 	// HealthCommand runs in a worker's container, and exits with 0 while the worker can do its work.
 	HealthCommand []string `json:"health_command,omitempty" none:"" check:"argument" twice:"ok"`
-	// RuntimeVersion is set by a server. From 1 on, a container has its own host name, its image's stop signal, an init process and a
-	// memory limit by default.
-	RuntimeVersion int `json:"runtime_version,omitempty" min:"0" max:"1" changes:"nothing"`
+	// RuntimeVersion has no effect. A server writes 1, because the previous release starts containers without their defaults if it is 0.
+	RuntimeVersion int `json:"runtime_version,omitempty" none:"1" min:"0" max:"1" changes:"nothing"`
 	// Port is the same in the container and on the droplet's private address. A server keeps it equal to Backend.Port.
 	Port uint16 `json:"port,omitempty" none:"the port that the image exposes" min:"1" max:"65535"`
 	// PortDetected is set by a server if Port came from the image. The port then follows later images.

@@ -2,42 +2,21 @@ package inventory
 
 import (
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 )
 
-// latestRuntime is the Container.RuntimeVersion of new templates.
-const latestRuntime = 1
-
-const runtimeFeature = "pools/template.container.runtime_version"
-
-// WithRuntimeVersion returns a pool's next template with the container defaults that its droplets get. A template that shares droplets
-// with a stored one keeps that one's, so that healing does not mix them. p is nil for a new pool.
-func (s *State) WithRuntimeVersion(p *Pool, t Template, isFromBackup bool) Template {
+// WithRuntimeVersion returns a pool's next template with the Container.RuntimeVersion to store. An unchanged template keeps the stored
+// one, so that an unchanged file writes nothing. p is nil for a new pool.
+func (t Template) WithRuntimeVersion(p *Pool) Template {
 	if t.Container == nil {
 		return t
 	}
+
 	t.Container = new(*t.Container)
-	var stored []Template
-	if p != nil {
-		stored = append(stored, p.Template)
-		for _, g := range s.PoolGenerations(p.Name) {
-			stored = append(stored, g.Template)
-		}
-	}
-	hashes := t.Hashes()
-	i := slices.IndexFunc(stored, func(old Template) bool {
-		return slices.ContainsFunc(old.Hashes(), func(hash string) bool { return slices.Contains(hashes, hash) })
-	})
-	switch _, known := s.olderNodes(); {
-	case i >= 0:
-		t.Container.RuntimeVersion = stored[i].Container.RuntimeVersion
-	case isFromBackup:
-	case known < featureNumbers[runtimeFeature]: // an older leader would ignore it
-		t.Container.RuntimeVersion = 0
-	default:
-		t.Container.RuntimeVersion = latestRuntime
+	t.Container.RuntimeVersion = 1
+	if p != nil && t.Equals(&p.Template) {
+		t.Container.RuntimeVersion = p.Template.Container.RuntimeVersion
 	}
 	return t
 }

@@ -34,7 +34,7 @@ func (c *container) stopSignal(b ContainerBehaviour) string {
 
 	ofImage := signalName(cmp.Or(b.StopSignal, "TERM"))
 	isReplaced := c.Config.IsWorker && slices.Contains([]string{"CHLD", "CONT", "URG", "WINCH"}, ofImage)
-	if isReplaced || c.Config.Runtime == 0 {
+	if isReplaced {
 		return "TERM"
 	}
 	return ofImage

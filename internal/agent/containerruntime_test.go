@@ -8,50 +8,41 @@ import (
 
 	"github.com/doproxy/doproxy/cloud/dosim"
 	"github.com/doproxy/doproxy/internal/cli"
-	"github.com/doproxy/doproxy/internal/container/unit"
 	"github.com/doproxy/doproxy/inventory"
 )
-
-// wantRuntime checks the defaults of a version's droplets.
-func (c migrationRig) wantRuntime(version string, want int) {
-	c.t.Helper()
-	var got []int
-	for _, d := range c.ExistingDroplets() {
-		if config, _ := unit.ParseUserData(d.UserData); config.Name == "shop:"+version {
-			got = append(got, config.Runtime)
-		}
-	}
-	if !slices.Equal(got, []int{want, want}) {
-		c.t.Fatalf("the droplets of %s have the runtime versions %v, want two with %d", version, got, want)
-	}
-}
 
 func (c migrationRig) reports(kind inventory.EventType) bool {
 	return slices.ContainsFunc(c.Conditions(), func(x inventory.Condition) bool { return x.Type == kind })
 }
 
 //test:tier full (slow)
-func TestNewContainerDefaultsStartWithTheNextRelease(t *testing.T) {
+func TestRuntimeVersionReplacesNoDroplet(t *testing.T) {
 	runMigrations(t, 1, func(c migrationRig) {
+		wantStored := func(when string, want int) {
+			t.Helper()
+			if got := c.pool().Template.Container.RuntimeVersion; got != want {
+				t.Errorf("%s: got runtime_version %d, want %d", when, got, want)
+			}
+		}
 		// A backup of an earlier version has no runtime_version.
 		file := writeFile(t, "pools: [{name: shop, desired: 2, backend: {hosts: [shop.test]}, rollout: {keep_previous: 0s}, "+
 			"template: {container: {image: 'shop:v1', port: 8080}}}]\n")
 		c.Doproxy("restore", "--yes", "-f", file)
 		c.AwaitServing("shop", 2)
-		c.expect(0, "apply -f "+file, "unchanged")
+		wantStored("after a restore", 1)
+
+		c.wantSameDroplets(func() {
+			c.ChangePool("shop", func(p *inventory.Pool, _ []*inventory.Droplet) {
+				p.Template.Container = new(*p.Template.Container)
+				p.Template.Container.RuntimeVersion = 0
+			})
+			c.expect(0, "apply -f "+file, "unchanged")
+		})
+		wantStored("after an unchanged file", 0)
 		c.wantHealing("v1")
-		c.wantRuntime("v1", 0)
 
 		c.Doproxy("deploy", "shop", "shop:v2")
-		c.expect(0, "apply -f "+file, "unchanged")
-		c.wantHealing("v2")
-		c.wantRuntime("v2", 1)
-		if backup := c.Doproxy("backup"); !strings.Contains(backup, "runtime_version: 1") {
-			t.Errorf("the backup lacks the version:\n%s", backup)
-		}
-
-		c.Doproxy("rollout", "undo", "shop")
-		c.wantRuntime("v1", 0)
+		wantStored("after a deploy", 1)
 	})
 }
 

@@ -7,16 +7,22 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
+	"github.com/doproxy/doproxy/inventory"
 )
 
-func TestLinkedPoolGetsNewDefaultsWithItsSource(t *testing.T) {
+func TestLinkedPoolStoresRuntimeVersionWithItsSource(t *testing.T) {
 	runMigrations(t, 1, func(c migrationRig) {
 		c.Doproxy("restore", "--yes", "-f", writeFile(t, "pools:\n- {name: shop, worker: true, min: 1, template: {container: {image: 'shop:v1'}}}\n- "+
 			linkedWorker))
 		c.wantRelease("v1", "", "shop", "jobs")
-		c.wantRuntime("v1", 0)
+		c.ChangePool("jobs", func(p *inventory.Pool, _ []*inventory.Droplet) {
+			p.Template.Container = new(*p.Template.Container)
+			p.Template.Container.RuntimeVersion = 0
+		})
 		c.expect(0, "deploy shop shop:v2")
-		c.wantRuntime("v2", 1)
+		if got := c.State().Pools.Get("jobs").Template.Container.RuntimeVersion; got != 1 {
+			t.Errorf("got runtime_version %d, want 1", got)
+		}
 	})
 }
 

@@ -20,17 +20,16 @@ func TestUnitAppliesRuntimeSettings(t *testing.T) {
 		config                 unit.Config
 		image, options, signal string
 	}{
-		"old defaults":         {unit.Config{}, `"StopSignal": "SIGQUIT"`, "", "TERM"},
-		"new defaults":         {unit.Config{Runtime: 1}, `"StopSignal": "SIGUSR1"`, "--init --memory=749m", "USR1"},
-		"s6-overlay":           {unit.Config{Runtime: 1, MemoryMiB: -1}, `"Entrypoint": ["/init"], "StopSignal": "rtmin+3"`, "", "37"},
-		"apache":               {unit.Config{Runtime: 1, MemoryMiB: -1}, `"StopSignal": "SIGWINCH"`, "--init", "WINCH"},
-		"worker on apache":     {unit.Config{Runtime: 1, MemoryMiB: -1, IsWorker: true}, `"StopSignal": "SIGWINCH"`, "--init", "TERM"},
-		"worker with a signal": {unit.Config{Runtime: 1, MemoryMiB: -1, IsWorker: true}, `"StopSignal": "SIGUSR2"`, "--init", "USR2"},
+		"defaults":             {unit.Config{}, `"StopSignal": "SIGUSR1"`, "--init --memory=749m", "USR1"},
+		"s6-overlay":           {unit.Config{MemoryMiB: -1}, `"Entrypoint": ["/init"], "StopSignal": "rtmin+3"`, "", "37"},
+		"apache":               {unit.Config{MemoryMiB: -1}, `"StopSignal": "SIGWINCH"`, "--init", "WINCH"},
+		"worker on apache":     {unit.Config{MemoryMiB: -1, IsWorker: true}, `"StopSignal": "SIGWINCH"`, "--init", "TERM"},
+		"worker with a signal": {unit.Config{MemoryMiB: -1, IsWorker: true}, `"StopSignal": "SIGUSR2"`, "--init", "USR2"},
 		"stop_signal": {
-			unit.Config{Runtime: 1, MemoryMiB: -1, IsWorker: true, StopSignal: "SIGWINCH"}, `"StopSignal": "SIGUSR2"`, "--init", "WINCH",
+			unit.Config{MemoryMiB: -1, IsWorker: true, StopSignal: "SIGWINCH"}, `"StopSignal": "SIGUSR2"`, "--init", "WINCH",
 		},
 		"settings": {
-			unit.Config{Runtime: 1, Init: new(false), MemoryMiB: 300, Entrypoint: []string{"a b", "c"}}, `"StopSignal": "12"`,
+			unit.Config{Init: new(false), MemoryMiB: 300, Entrypoint: []string{"a b", "c"}}, `"StopSignal": "12"`,
 			`--entrypoint=["a b", "c"] --memory=300m`, "USR2",
 		},
 	} {
@@ -43,7 +42,7 @@ func TestUnitAppliesRuntimeSettings(t *testing.T) {
 			d.awaitLine(unit.AppLog, "up")
 			options := d.read("app.options")
 			if strings.Join(settings.FindAllString(options, -1), " ") != test.options ||
-				strings.Contains(options, "--hostname="+hostname+"\n") != (test.config.Runtime == 0) {
+				strings.Contains(options, "--hostname="+hostname+"\n") {
 				t.Errorf("podman got\n%s", options)
 			}
 			d.do(unit.StopApp)
@@ -65,7 +64,7 @@ func TestUnitFindsTheImagesInitInItsCommand(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			d := newDroplet(t, unit.Config{Runtime: 1, Entrypoint: test.entrypoint})
+			d := newDroplet(t, unit.Config{Entrypoint: test.entrypoint})
 			d.write("image", `"Entrypoint": ["prepare"], "Cmd": ["/init"]`)
 			d.boot()
 			d.await(func(s unit.Status) bool { return s.Restarts > 0 })

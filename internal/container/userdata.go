@@ -24,9 +24,7 @@ func UserData(st *inventory.State, p *inventory.Pool, stored, plain *inventory.C
 	c.Token = Token(st.Meta, p.Name)
 	c.ReleaseID = stored.ReleaseID()
 	c.Wait = release.MustWait(st, p, stored)
-	// These count toward the reserve.
-	c.Runtime = stored.RuntimeVersion
-	c.IsWorker = p.Worker
+	c.IsWorker = p.Worker // it counts toward the reserve
 	return c.UserData()
 }
 

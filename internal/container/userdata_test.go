@@ -24,7 +24,7 @@ func TestUserData(t *testing.T) {
 	stored := inventory.Container{
 		Image: "registry.example.com/shop:v1", Digest: "sha256:" + strings.Repeat("a", 64), Port: 3000, Command: []string{awkwardText},
 		Env: map[string]string{"A": awkwardText}, Secrets: map[string]string{"B": "encrypted"}, ReleaseCommand: []string{"migrate"},
-		Entrypoint: []string{"env"}, Init: new(false), Memory: "1.5GiB", RuntimeVersion: 1, StopSignal: "SIGINT",
+		Entrypoint: []string{"env"}, Init: new(false), Memory: "1.5GiB", StopSignal: "SIGINT",
 	}
 	plain := stored
 	plain.Secrets, plain.Registry = map[string]string{"B": awkwardText}, &inventory.Registry{Username: "ci", Password: awkwardText}
@@ -33,7 +33,7 @@ func TestUserData(t *testing.T) {
 		Token: container.Token(meta, "web"), Name: stored.Image, Image: "registry.example.com/shop@" + stored.Digest, Username: "ci",
 		Password: awkwardText, Command: stored.Command, Port: 3000, Env: stored.Env, Secrets: plain.Secrets,
 		ReleaseID: stored.ReleaseID(), ReleaseCommand: stored.ReleaseCommand, ReleaseSeconds: 600,
-		Entrypoint: stored.Entrypoint, Init: stored.Init, MemoryMiB: 1536, Runtime: 1, StopSignal: "SIGINT",
+		Entrypoint: stored.Entrypoint, Init: stored.Init, MemoryMiB: 1536, StopSignal: "SIGINT",
 	}
 	for _, want.Wait = range []bool{true, false} {
 		text := container.UserData(state, pool, &stored, &plain)

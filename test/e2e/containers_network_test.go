@@ -21,7 +21,7 @@ func TestWorkerKeepsItsNetworkAfterOneOff(t *testing.T) {
 	s := newContainerSite(t)
 	config := unit.Config{
 		Token: "the-token", Name: "app", Image: s.push("v1"), Username: registryUser, Password: registryPassword,
-		Command: []string{"/app", "work"}, Runtime: 1, IsWorker: true,
+		Command: []string{"/app", "work"}, IsWorker: true,
 	}
 	created, _, err := s.cloud.API.Droplets.Create(t.Context(), &godo.DropletCreateRequest{
 		Name: "jobs-0", Region: "nyc3", Size: "s-1vcpu-1gb", Image: godo.DropletCreateImage{Slug: "debian-12-x64"}, UserData: config.UserData(),

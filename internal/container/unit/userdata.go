@@ -32,8 +32,6 @@ type Config struct {
 	Env      map[string]string `json:"env,omitempty"`
 	Secrets  map[string]string `json:"secrets,omitempty"`
 
-	// Runtime selects the defaults, as inventory.Container.RuntimeVersion does.
-	Runtime    int      `json:"runtime,omitempty"`
 	Entrypoint []string `json:"entrypoint,omitempty"`
 	Init       *bool    `json:"init,omitempty"`
 	MemoryMiB  int      `json:"memory_mib,omitempty"` // negative for no limit

@@ -94,7 +94,7 @@ func takeRelease(st *inventory.State, next, source *inventory.Pool) origin {
 	}
 
 	next.PoolSpec = Inherit(next.PoolSpec, shared)
-	next.Template = st.WithRuntimeVersion(current, next.Template, false)
+	next.Template = next.Template.WithRuntimeVersion(current)
 	return result
 }
 

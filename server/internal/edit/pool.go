@@ -220,7 +220,7 @@ func changedPool(st *inventory.State, p *inventory.Pool, w *PoolRequest) (*inven
 	if st.Report != nil {
 		keyIDs = st.Report.Sizes.SSHKeys
 	}
-	spec.Template = st.WithRuntimeVersion(p, spec.Template.WithSpellingOf(&p.Template, keyIDs), w.IsRestore())
+	spec.Template = spec.Template.WithSpellingOf(&p.Template, keyIDs).WithRuntimeVersion(p)
 	next := *p
 	next.PoolSpec, next.Shift = spec, p.ShiftAfter(&spec)
 	if w.IsRestore() && (next.Shift.IsActive() || !maps.Equal(next.SplitWeights(), inventory.WeightsOf(p.Name, spec.Backend.Split))) {
@@ -264,7 +264,7 @@ func changedPool(st *inventory.State, p *inventory.Pool, w *PoolRequest) (*inven
 func (e *Editor) newPool(ctx context.Context, st *inventory.State, w *PoolRequest, tx *inventory.Txn) (*inventory.Pool, error) {
 	spec := w.Spec
 	spec.HostnamePrefix = cmp.Or(spec.HostnamePrefix, spec.Name)
-	spec.Template = st.WithRuntimeVersion(nil, spec.Template, w.IsRestore())
+	spec.Template = spec.Template.WithRuntimeVersion(nil)
 	next := &inventory.Pool{PoolSpec: spec, Desired: spec.Min, Created: timing.StampNow()}
 	if w.desired != nil {
 		next.Desired = max(*w.desired, spec.Min)

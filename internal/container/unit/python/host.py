@@ -106,8 +106,8 @@ class Host:
         self.run("podman", "pull", "--authfile", file, image, timeout=1800)
 
     def inspect(self) -> None:
-        """Reads the image's configuration, which the first runtime version ignores."""
-        if self.config.get("runtime") and not self.image:
+        """Reads the image's configuration."""
+        if not self.image:
             args = ["timeout", "120", "podman", "inspect", "--type=image", self.config["image"]]
             result = subprocess.run(args, stdin=subprocess.DEVNULL, capture_output=True, text=True)
             if result.returncode:

@@ -12,15 +12,14 @@ IGNORED_BY_DEFAULT = signal.SIGCHLD, signal.SIGCONT, signal.SIGURG, signal.SIGWI
 
 def process_options(name: str, command: list[str], config: JSON, image: JSON) -> list[str]:
     """Returns the options for a container's host name, entrypoint, init process and memory."""
-    is_current, hostname = config.get("runtime", 0) > 0, socket.gethostname()
-    if is_current:  # podman copies /etc/hosts, in which the droplet's own name is a loopback address
-        hostname = f"{name[:20]}-{hostname.split('.')[0][-40:]}"
+    # podman copies /etc/hosts, in which the droplet's own name is a loopback address.
+    hostname = f"{name[:20]}-{socket.gethostname().split('.')[0][-40:]}"
     options = [f"--hostname={hostname}"]
     if "entrypoint" in config:
         options.append("--entrypoint=" + json.dumps(config["entrypoint"]))
-    if config.get("init", is_current and not has_own_init(command, config, image)):
+    if config.get("init", not has_own_init(command, config, image)):
         options += ["--init", "--init-path=/usr/bin/catatonit"]
-    if (limit := config.get("memory_mib", default_limit() if is_current else 0)) > 0:
+    if (limit := config.get("memory_mib", default_limit())) > 0:
         options.append(f"--memory={limit}m")
     if name != "app":  # the limits of several containers exceed the droplet's memory
         options.append("--oom-score-adj=1000")
