@@ -50,31 +50,66 @@ func maintenanceChanges(before, after *inventory.Pool) []*pb.FieldChange {
 	return []*pb.FieldChange{{Field: "manual_maintenance", Before: describe(before), After: describe(after)}}
 }
 
-// specChanges compares two pools' specs. The default of rollout.max_surge depends on the template, so the schema cannot supply it.
+// dependentDefault is a key whose default depends on the rest of the pool, so that the schema cannot supply it.
+type dependentDefault struct {
+	key   string
+	isSet func(*inventory.PoolSpec) bool
+	// writeOut sets the key in a specification to the value that holds in another.
+	writeOut func(s, from *inventory.PoolSpec)
+}
+
+const streamDrainKey = "policy.stream_drain_deadline"
+
+var dependentDefaults = []dependentDefault{
+	{
+		key:      "rollout.max_surge",
+		isSet:    func(s *inventory.PoolSpec) bool { return s.Rollout != nil && s.Rollout.MaxSurge != nil },
+		writeOut: func(s, from *inventory.PoolSpec) { s.Rollout = withMaxSurge(from) },
+	},
+	{
+		key:      "backend.generation_affinity",
+		isSet:    func(s *inventory.PoolSpec) bool { return s.Backend.GenerationAffinity != nil },
+		writeOut: func(s, from *inventory.PoolSpec) { s.Backend.GenerationAffinity = new(from.GenerationAffinity()) },
+	},
+	{
+		key:      streamDrainKey,
+		isSet:    func(s *inventory.PoolSpec) bool { return s.Policy.StreamDrainDeadline != 0 },
+		writeOut: func(s, from *inventory.PoolSpec) { s.Policy.StreamDrainDeadline = from.StreamDrainDeadline() },
+	},
+}
+
+// specChanges compares two pools' specs.
 func specChanges(before, after inventory.PoolSpec, isNew bool) []*pb.FieldChange {
-	wasSet, isSet := hasMaxSurge(&before), hasMaxSurge(&after)
-	if wasSet == isSet {
-		return changes(before, after)
+	previous := before
+	if isNew { // a new pool is compared with its own defaults
+		previous.Template = after.Template
+		previous.Worker = after.Worker
+		previous.Backend.TCPPort = after.Backend.TCPPort
+		previous.Policy.DrainDeadline = after.Policy.DrainDeadline
 	}
 
-	previous := before
-	if isNew { // a new pool is compared with its own default
-		previous.Template = after.Template
+	// Writing out the default of drain_deadline changes that of stream_drain_deadline.
+	changesStreams := previous.StreamDrainTime() != after.StreamDrainTime()
+	type sides struct{ wasSet, isSet bool }
+	writtenOut := map[string]sides{}
+	for _, d := range dependentDefaults {
+		s := sides{d.isSet(&before), d.isSet(&after)}
+		if s.wasSet != s.isSet || d.key == streamDrainKey && changesStreams {
+			writtenOut[d.key] = s
+			d.writeOut(&before, &previous)
+			d.writeOut(&after, &after)
+		}
 	}
-	before.Rollout = withMaxSurge(&previous)
-	after.Rollout = withMaxSurge(&after)
 
 	found := changes(before, after)
 	for _, c := range found {
-		if c.Field == "rollout.max_surge" {
-			c.Before = markDefault(c.Before, wasSet)
-			c.After = markDefault(c.After, isSet)
+		if s, ok := writtenOut[c.Field]; ok {
+			c.Before = markDefault(c.Before, s.wasSet)
+			c.After = markDefault(c.After, s.isSet)
 		}
 	}
 	return found
 }
-
-func hasMaxSurge(s *inventory.PoolSpec) bool { return s.Rollout != nil && s.Rollout.MaxSurge != nil }
 
 // withMaxSurge returns a copy of a pool's rollout policy in which the effective max_surge is explicit.
 func withMaxSurge(s *inventory.PoolSpec) *inventory.RolloutPolicy {

@@ -371,6 +371,7 @@ pools:
     #      header: "X-Preview: green"
     #      cookie: preview=green
     #  target_only: false
+    #  # The default is true in a container pool.
     #  generation_affinity: false
     #  generation_cookie: ""
     #  sticky_cookie: SRV

@@ -119,3 +119,16 @@ func TestTemplateWithoutAbortOnClose(t *testing.T) {
 		t.Error("got no error for a template that aborts although the pool says false, want one")
 	}
 }
+
+func TestTemplateWithoutAffinity(t *testing.T) {
+	pool := &inventory.Pool{PoolSpec: inventory.PoolSpec{Name: "web", Template: inventory.Template{Container: &inventory.Container{Image: "shop"}}}}
+	cfg := haproxy.Wanted(newRig(t).cfg, inventory.MapOf(map[string]*inventory.Pool{"web": pool}), inventory.Droplets{})
+	custom := must(haproxy.ParseTemplate(formerTemplate))
+
+	if _, err := haproxy.Render(custom, cfg); err != nil {
+		t.Errorf("got %v, want no error", err)
+	}
+	if got, want := haproxy.TemplateWarning(custom, cfg), "ignores backend.generation_affinity"; !strings.Contains(got, want) {
+		t.Errorf("got the warning %q, want %q", got, want)
+	}
+}

@@ -64,8 +64,8 @@ type Backend struct {
 
 	// GenerationCookie is the name of a cookie that keeps a client on one generation during a rollout.
 	GenerationCookie string `json:"generation_cookie,omitempty" none:"none" check:"cookie" like:"GEN" traits:"staged deployer public http frontend stays"`
-	// GenerationAffinity does the same with a cookie that is set only during a deploy. See HasAffinity.
-	GenerationAffinity *bool `json:"generation_affinity,omitempty" none:"false" traits:"staged deployer public http backend stays"`
+	// GenerationAffinity does the same with a cookie that is set only during a deploy. See PoolSpec.HasAffinity.
+	GenerationAffinity *bool `json:"generation_affinity,omitempty" none:"true with a container" traits:"staged deployer public http backend stays"`
 	// Split sends shares of the pool's requests to other pools. A pool that is TargetOnly has no routes of its own.
 	Split      []SplitTarget `json:"split,omitempty" none:"none" most:"8" traits:"immediate admin public http frontend stays"`
 	TargetOnly bool          `json:"target_only,omitempty" traits:"immediate admin public http frontend stays"`

@@ -54,7 +54,7 @@ type Policy struct {
 	MaintenanceWindow *MaintenanceWindow `json:"maintenance_window,omitempty" none:"any time"`
 
 	// StreamDrainDeadline replaces DrainDeadline for WebSockets and event streams. See PoolSpec.StreamDrainTime.
-	StreamDrainDeadline Duration `json:"stream_drain_deadline,omitempty" before:"scale_in_order" none:"drain_deadline" min:"1s" max:"168h" changes:"haproxy"` //nolint:lll // a tag cannot be wrapped
+	StreamDrainDeadline Duration `json:"stream_drain_deadline,omitempty" before:"scale_in_order" none:"30s with a container and no drain_deadline, otherwise drain_deadline" min:"1s" max:"168h" changes:"haproxy"` //nolint:lll // a tag cannot be wrapped
 }
 
 // PoolSpec is what an operator writes about a pool.

@@ -12,7 +12,7 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// webDefaults are the settings that a new container pool gets.
+// webDefaults are the settings that a container pool gets.
 type webDefaults struct {
 	HealthHost                  string
 	ChecksAsClient, HasAffinity bool
@@ -22,7 +22,7 @@ type webDefaults struct {
 func (c migrationRig) wantDefaults(when string, want webDefaults) {
 	c.t.Helper()
 	p := c.pool()
-	got := webDefaults{p.Backend.HealthHost, p.Backend.ChecksAsClient(), p.Backend.HasAffinity(), time.Duration(p.StreamDrainTime())}
+	got := webDefaults{p.Backend.HealthHost, p.Backend.ChecksAsClient(), p.HasAffinity(), time.Duration(p.StreamDrainTime())}
 	if diff := cmp.Diff(want, got); diff != "" {
 		c.t.Errorf("%s (-want +got):\n%s", when, diff)
 	}
@@ -51,17 +51,28 @@ func TestNewContainerPoolKeepsItsDefaults(t *testing.T) {
 	})
 }
 
-func TestOlderContainerPoolGetsNoDefaults(t *testing.T) {
-	runMigrations(t, 1, func(c migrationRig) {
-		c.Doproxy("apply", "-f", c.siteFile(""))
-		c.ChangePool("shop", func(p *inventory.Pool, _ []*inventory.Droplet) {
-			p.Backend = inventory.Backend{Port: 8080}
-			p.Policy = inventory.Policy{}
-		})
+// createOldPool creates the pool shop, and removes all defaults from its record.
+func (c migrationRig) createOldPool(file string) {
+	c.Doproxy("apply", "-f", file)
+	c.ChangePool("shop", func(p *inventory.Pool, _ []*inventory.Droplet) {
+		p.Backend = inventory.Backend{Port: 8080, Hosts: p.Backend.Hosts}
+		p.Policy = inventory.Policy{}
+	})
+}
 
-		c.expect(0, "apply -f "+c.siteFile(""), "shop: unchanged")
-		c.expect(0, "deploy shop shop:v2")
-		c.wantDefaults("after a deploy", webDefaults{})
+func TestOldContainerPoolGetsAffinityAndStreamDrain(t *testing.T) {
+	runMigrations(t, 1, func(c migrationRig) {
+		c.createOldPool(c.siteFile(""))
+		c.wantDefaults("as it is stored", webDefaults{HasAffinity: true, StreamDrain: 30 * time.Second})
+		c.wantSameDroplets(func() { c.expect(0, "apply -f "+c.siteFile(""), "shop: unchanged") })
+		if got := c.State().Pools.Get("web").StreamDrainTime(); got != 0 {
+			t.Errorf("got the stream drain time %v without a container, want none", got)
+		}
+
+		c.expect(0, "apply --dry-run -f "+c.siteFile("policy: {stream_drain_deadline: 1m}"), "stream_drain_deadline: 30s (default) → 1m")
+		c.expect(0, "apply -f "+c.siteFile("backend: {generation_affinity: false}, policy: {drain_deadline: 5m}"),
+			"generation_affinity: true (default) → false", "stream_drain_deadline: 30s (default) → 5m")
+		c.wantDefaults("when they are turned off", webDefaults{})
 	})
 }
 

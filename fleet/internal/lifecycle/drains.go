@@ -54,7 +54,7 @@ const assetGrace = 3 * time.Second
 // awaitsAssetRequests reports whether a droplet of a replaced image has only just begun to drain. No other droplet may have its assets.
 func (pr *poolReconciler) awaitsAssetRequests(m *draft.Droplet) bool {
 	pool, st := pr.pool.Stored(), pr.view.State
-	if !pool.Backend.KeepsClientsOnGeneration() || m.Served.IsZero() {
+	if !pool.KeepsClientsOnGeneration() || m.Served.IsZero() {
 		return false
 	}
 	own, latest := st.ContainerOf(pool, m.Droplet), pool.Template.Container

@@ -66,7 +66,7 @@ func newBackend(p *inventory.Pool, base *Config) Backend {
 		HealthCheckHost: HealthCheckHost(&p.Backend),
 		ChecksAsClient:  p.Backend.ChecksAsClient(),
 		HealthyStatus:   healthyStatus(p),
-		HasAffinity:     p.Backend.HasAffinity(),
+		HasAffinity:     p.HasAffinity(),
 		StreamDrain:     time.Duration(p.StreamDrainTime()),
 		TimeoutServer:   time.Duration(with.Timeout),
 		LogResponses:    p.Rollout != nil && p.Rollout.Canary != nil,
@@ -136,10 +136,10 @@ func serverOf(state *inventory.State, d *inventory.Droplet, base *Config) (Serve
 	s := Server{
 		Name: ServerName(d.ID), Address: address, Port: backend.WithDefaults().Port, Own: ownSettings(p, backend, base.File),
 		ServerID: d.ServerID, ID: d.ID, Hostname: hostnameOf(d), Generation: d.Generation, IsOnTrial: d.IsOnTrial,
-		IsFaulty: (p.Backend.StickyCookie != "" || p.Backend.KeepsClientsOnGeneration()) && state.IsFaulty(d),
+		IsFaulty: (p.Backend.StickyCookie != "" || p.KeepsClientsOnGeneration()) && state.IsFaulty(d),
 	}
-	s.IsDraining = d.Phase == inventory.Draining && (p.Backend.KeepsClientsOnGeneration() || p.StreamDrainTime() > 0)
-	if c := state.ContainerOf(p, d); c != nil && p.Backend.HasAffinity() {
+	s.IsDraining = d.Phase == inventory.Draining && (p.KeepsClientsOnGeneration() || p.StreamDrainTime() > 0)
+	if c := state.ContainerOf(p, d); c != nil && p.HasAffinity() {
 		s.ImageDigest = c.Digest
 	}
 	if d.Upstream != nil {

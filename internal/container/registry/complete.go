@@ -33,9 +33,8 @@ type Change struct {
 	Mode   Mode
 	Stored *inventory.Pool // nil for a new pool
 	Region string          // the default for a new pool
-	// HasPoolDefaults means that the cluster supports the defaults of a new pool. SiteNames are the HTTPS names that no other pool has.
-	HasPoolDefaults bool
-	SiteNames       []string
+	// SiteNames are the HTTPS names that no other pool has.
+	SiteNames []string
 	// Source is the container that a linked pool takes its release from. Nil keeps the stored release.
 	Source *inventory.Container
 	// Lookup gets a container with a decrypted password.

@@ -4,38 +4,24 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// A new container pool stores the defaults that suit web applications, and keeps them while its file omits them. Older pools therefore
-// behave as they always have.
-
-// defaultStreamDrain is the policy.stream_drain_deadline of a new pool.
-const defaultStreamDrain = inventory.Duration(30 * time.Second)
-
-// chooseDefaults fills in the settings of a pool that takes HTTP requests.
+// chooseDefaults fills in the settings that the file of a web container omits.
 func (ch Change) chooseDefaults(spec *inventory.PoolSpec) {
-	b, policy := &spec.Backend, &spec.Policy
-	if b.TCPPort != 0 || spec.Worker {
+	if !spec.IsWebContainer() {
 		return
 	}
 
-	var omitted inventory.PoolSpec
-	switch {
-	case ch.isNew() && ch.HasPoolDefaults:
-		omitted.Backend.HealthAsClient = new(true)
-		omitted.Backend.GenerationAffinity = new(true)
-		if policy.DrainDeadline == 0 { // a file that sets it has chosen how long WebSockets may stay
-			omitted.Policy.StreamDrainDeadline = defaultStreamDrain
-		}
-	case ch.Stored != nil:
-		omitted = ch.Stored.PoolSpec
+	b, policy := &spec.Backend, &spec.Policy
+	if ch.isNew() {
+		b.HealthAsClient = cmp.Or(b.HealthAsClient, new(true))
+	} else {
+		b.HealthAsClient = cmp.Or(b.HealthAsClient, ch.Stored.Backend.HealthAsClient)
+		b.GenerationAffinity = cmp.Or(b.GenerationAffinity, ch.Stored.Backend.GenerationAffinity)
+		policy.StreamDrainDeadline = cmp.Or(policy.StreamDrainDeadline, ch.Stored.Policy.StreamDrainDeadline)
 	}
-	b.HealthAsClient = cmp.Or(b.HealthAsClient, omitted.Backend.HealthAsClient)
-	b.GenerationAffinity = cmp.Or(b.GenerationAffinity, omitted.Backend.GenerationAffinity)
-	policy.StreamDrainDeadline = cmp.Or(policy.StreamDrainDeadline, omitted.Policy.StreamDrainDeadline)
 
 	if b.HealthHost == "" && b.TLS == nil {
 		b.HealthHost = ch.healthHost(b)

@@ -49,8 +49,7 @@ func (r *Releaser) completeContainer(ctx context.Context, st *inventory.State, p
 		return apierror.CloudRequired(nodes, "template of pool "+w.Spec.Name)
 	}
 	w.Spec, err = registry.Change{
-		Mode: w.imageMode(), Stored: p, Source: source, Region: commonRegion(st),
-		HasPoolDefaults: st.SupportsPoolDefaults(), SiteNames: w.siteNames(st),
+		Mode: w.imageMode(), Stored: p, Source: source, Region: commonRegion(st), SiteNames: w.siteNames(st),
 		Decrypt: func(text string) (string, error) {
 			plain, err := r.Secrets.Decrypt(ctx, st, w.Spec.Name, secrets.RegistryPassword, text)
 			return plain, undecryptable(w.Prefix, secrets.RegistryPassword, err)
