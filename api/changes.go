@@ -87,6 +87,8 @@ func specChanges(before, after inventory.PoolSpec, isNew bool) []*pb.FieldChange
 		previous.Backend.TCPPort = after.Backend.TCPPort
 		previous.Policy.DrainDeadline = after.Policy.DrainDeadline
 	}
+	before.Backend.HealthAsClient = new(before.Backend.ChecksAsClient() || isNew && after.IsWebContainer())
+	after.Backend.HealthAsClient = new(after.Backend.ChecksAsClient())
 
 	// Writing out the default of drain_deadline changes that of stream_drain_deadline.
 	changesStreams := previous.StreamDrainTime() != after.StreamDrainTime()

@@ -332,6 +332,7 @@ pools:
     #  balance: roundrobin
     #  health_path: /
     #  health_host: localhost
+    #  # The default is true in a container pool.
     #  health_as_client: false
     #  health_port: 80
     #  health_status: 200-399

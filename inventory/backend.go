@@ -56,8 +56,8 @@ type Backend struct {
 	HealthProtocol  string `json:"health_protocol,omitempty" oneof:"http/1.1 h2 grpc" none:"protocol" traits:"endpoint deployer public tcp backend stays"`
 	HealthPlaintext bool   `json:"health_plaintext,omitempty" traits:"endpoint deployer public tcp backend stays"`
 
-	// HealthAsClient gives health checks the site's name and scheme.
-	HealthAsClient *bool `json:"health_as_client,omitempty" none:"false" traits:"staged deployer public http backend stays"`
+	// HealthAsClient gives health checks the site's name and scheme. A server stores the default, so nil is read as false.
+	HealthAsClient *bool `json:"health_as_client,omitempty" none:"true with a container" traits:"staged deployer public http backend stays"`
 
 	// StickyCookie is the name of a cookie by which clients come back to their droplet.
 	StickyCookie string `json:"sticky_cookie,omitempty" none:"none" check:"cookie" like:"SRV" traits:"staged deployer public http frontend stays"`

@@ -35,6 +35,8 @@ type Change struct {
 	Region string          // the default for a new pool
 	// SiteNames are the HTTPS names that no other pool has.
 	SiteNames []string
+	// IsStaged means that one load balancer tries a change of the backend on serving droplets, and IsGuarded that a rollout is judged.
+	IsStaged, IsGuarded bool
 	// Source is the container that a linked pool takes its release from. Nil keeps the stored release.
 	Source *inventory.Container
 	// Lookup gets a container with a decrypted password.
@@ -88,6 +90,9 @@ func (ch Change) Complete(spec inventory.PoolSpec) (inventory.PoolSpec, error) {
 	}
 	if err := ch.pin(c, old); err != nil {
 		return spec, err
+	}
+	if c.Digest != old.Digest {
+		ch.nameHealthCheckOfRelease(&spec)
 	}
 	spec.Backend.Port = c.Port
 	return spec, checkPorts(c, spec.Backend.HealthPort)

@@ -15,12 +15,14 @@ func (ch Change) chooseDefaults(spec *inventory.PoolSpec) {
 	}
 
 	b, policy := &spec.Backend, &spec.Policy
-	if ch.isNew() {
-		b.HealthAsClient = cmp.Or(b.HealthAsClient, new(true))
-	} else {
+	if !ch.isNew() {
 		b.HealthAsClient = cmp.Or(b.HealthAsClient, ch.Stored.Backend.HealthAsClient)
 		b.GenerationAffinity = cmp.Or(b.GenerationAffinity, ch.Stored.Backend.GenerationAffinity)
 		policy.StreamDrainDeadline = cmp.Or(policy.StreamDrainDeadline, ch.Stored.Policy.StreamDrainDeadline)
+	}
+	// An application may fail the other check on every droplet, so a pool that exists gets it only in a trial.
+	if ch.isNew() || ch.IsStaged && ch.isApplyOrDeploy() {
+		b.HealthAsClient = cmp.Or(b.HealthAsClient, new(true))
 	}
 
 	if b.HealthHost == "" && b.TLS == nil {
@@ -28,16 +30,27 @@ func (ch Change) chooseDefaults(spec *inventory.PoolSpec) {
 	}
 }
 
+// nameHealthCheckOfRelease gives a new image's health check the site's name, if no staged change can convert the pool. The name belongs
+// to the release, so old droplets keep their check and a rollback restores it. The scheme would reach them too, and therefore stays.
+func (ch Change) nameHealthCheckOfRelease(spec *inventory.PoolSpec) {
+	b := &spec.Backend
+	checksLocalhost := b.HealthAsClient == nil && b.HealthHost == "" && b.TLS == nil
+	isJudged := ch.IsGuarded && ch.isApplyOrDeploy()
+	if spec.IsWebContainer() && checksLocalhost && isJudged {
+		b.HealthHost = cmp.Or(ch.healthNames(b)...)
+	}
+}
+
+func (ch Change) isApplyOrDeploy() bool { return ch.Mode == Apply || ch.Mode == Deploy }
+
 // isNew reports whether the pool has no settings yet. That includes one that was rebuilt from its droplets' tags.
 func (ch Change) isNew() bool { return ch.Stored == nil || ch.Stored.AwaitsSpec() }
 
 // healthHost returns the name that a pool's health check carries, or "" for localhost, which Rails and Django reject in production. A
-// name stays while the pool has it, or gets its requests from a split. An older pool that checks localhost continues to.
+// name stays while the pool has it, or gets its requests from a split. A pool without health_as_client that checks localhost
+// continues to.
 func (ch Change) healthHost(b *inventory.Backend) string {
-	names := slices.DeleteFunc(slices.Clone(b.Hosts), isWildcard)
-	if len(names) == 0 && b.ChecksAsClient() {
-		names = ch.otherNames(b)
-	}
+	names := ch.healthNames(b)
 	if ch.isNew() {
 		return cmp.Or(names...)
 	}
@@ -50,6 +63,16 @@ func (ch Change) healthHost(b *inventory.Backend) string {
 		return cmp.Or(names...)
 	}
 	return ""
+}
+
+// healthNames returns the names that a pool's health check may carry, the preferred one first.
+func (ch Change) healthNames(b *inventory.Backend) []string {
+	names := slices.DeleteFunc(slices.Clone(b.Hosts), isWildcard)
+	isTurnedOff := b.HealthAsClient != nil && !*b.HealthAsClient
+	if len(names) == 0 && !isTurnedOff {
+		return ch.otherNames(b)
+	}
+	return names
 }
 
 // otherNames returns the names by which clients reach a pool that has no exact name in backend.hosts.
