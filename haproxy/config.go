@@ -148,8 +148,7 @@ type Tracker = config.Tracker
 // NewTracker returns a tracker of Configs that have all of base but its backends.
 func NewTracker(base Config) *Tracker { return config.NewTracker(base) }
 
-// TemplateWarning names the options of a valid configuration that a custom template ignores, or lets clients bypass. It is empty if there
-// are none.
+// TemplateWarning names the options of a valid configuration that a custom template ignores. It is empty if there are none.
 func TemplateWarning(t *template.Template, cfg Config) string { return config.TemplateWarning(t, cfg) }
 
 // CheckSocketPath reports whether a Unix socket can have this path.

@@ -29,6 +29,11 @@ import (
 //go:embed testdata/former.cfg.tmpl
 var formerTemplate string
 
+// formerTemplateWithPaths is accepted with backend.paths, because it rejects the paths that it would have to normalize.
+var formerTemplateWithPaths = strings.Replace(formerTemplate, "    option forwardfor\n", `    option forwardfor
+    http-request deny if { str(/paths),map_str({{ .SettingsMap }}) -m found } { path -m reg '[%;\\]|/[/.]' }
+`, 1)
+
 // serveRoutes adds a backend with an app that answers with the backend's name.
 func (r *rig) serveRoutes(name string, hosts, paths []string) {
 	a := newApp(r.t, name)
@@ -107,7 +112,7 @@ func precedence(r *rig) (want map[string]string) {
 // one that was written from the former one.
 func TestPrecedence(t *testing.T) {
 	t.Parallel()
-	for name, text := range map[string]string{"built in": haproxy.DefaultTemplate(), "former": formerTemplate} {
+	for name, text := range map[string]string{"built in": haproxy.DefaultTemplate(), "former": formerTemplateWithPaths} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := newRig(t)
@@ -129,7 +134,7 @@ func TestPrecedence(t *testing.T) {
 // TestFormerTemplateTakesManyHosts: a template with the hosts in conditions renders to lines that HAProxy takes, however many hosts there are.
 func TestFormerTemplateTakesManyHosts(t *testing.T) {
 	r := newRig(t)
-	r.template(formerTemplate)
+	r.template(formerTemplateWithPaths)
 	r.cfg.Backends = nil
 	var hosts []string
 	for i := range 100 {

@@ -2,7 +2,6 @@ package haproxy_test
 
 import (
 	"encoding/json"
-	"net/netip"
 	"reflect"
 	"slices"
 	"strings"
@@ -64,18 +63,16 @@ func TestTemplateWarning(t *testing.T) {
 	}
 	expect()
 	b := &r.cfg.Backends[0]
-	b.HTTPSOnly, b.RedirectHosts, b.StickyCookie, b.HealthyStatus, b.Paths = true, []string{"b.test"}, "SRV", "200", []string{"/x"}
-	r.cfg.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.9/32")}
+	b.RedirectHosts, b.StickyCookie, b.HealthyStatus = []string{"b.test"}, "SRV", "200"
 	r.apply()
-	expect("ignores backend.https_only of pool web", "ignores backend.redirect_hosts", "ignores backend.sticky_cookie",
-		"ignores backend.health_status", "ignores ingress.trusted_proxies", "bypass backend.paths")
+	expect("ignores backend.redirect_hosts", "ignores backend.sticky_cookie", "ignores backend.health_status")
 
-	write(strings.ReplaceAll(haproxy.DefaultTemplate(), "/https_only", "/other")) // it has the map, but not this rule
+	write(strings.ReplaceAll(haproxy.DefaultTemplate(), "/home/", "/other/")) // it has the map, but not this rule
 	if err := r.sync.Reload(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	expect("ignores backend.https_only")
-	b.HTTPSOnly = false
+	expect("ignores backend.redirect_hosts")
+	b.RedirectHosts = nil
 	r.apply()
 	expect()
 }

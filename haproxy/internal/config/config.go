@@ -49,7 +49,7 @@ type Config struct {
 	// AbortsOnClose is the default of backend.abort_on_close.
 	AbortsOnClose bool `json:",omitempty" option:"backend.abort_on_close"`
 	// StripProxyHeaders removes the headers with which proxies describe a client. TrustedProxies implies it for all other senders.
-	StripProxyHeaders bool `option:"ingress.strip_proxy_headers"`
+	StripProxyHeaders bool `option:"ingress.strip_proxy_headers" protects:"yes"`
 	// ProxyProtocol are networks whose connections begin with a header of the PROXY protocol, which names the client.
 	ProxyProtocol []netip.Prefix `option:"ingress.proxy_protocol" ignored:"error"`
 	// MaxHeader is how many bytes the headers of one request or response may have, all together. 0: 15 KiB.
@@ -179,7 +179,7 @@ type Backend struct {
 	pendingRoutes
 	// RedirectHosts are those of Hosts whose clients are sent to the first one, and HTTPSOnly sends clients to HTTPS.
 	RedirectHosts []string `option:"backend.redirect_hosts" needs:"/home/" lenient:"yes"`
-	HTTPSOnly     bool     `option:"backend.https_only" needs:"/https_only"`
+	HTTPSOnly     bool     `option:"backend.https_only" needs:"/https_only" protects:"yes"`
 	// MaxConn limits the connections to each server; requests beyond wait in
 	// the queue. 0: no limit.
 	MaxConn int `option:"backend.maxconn"`
@@ -214,7 +214,7 @@ type Backend struct {
 	// Variables are the operator's, for templates; the built-in one uses none.
 	Variables map[string]string `option:"backend.variables"`
 	// TLS is how HAProxy talks to the servers, for health checks too. Nil: in plain text.
-	TLS *TLS `option:"backend.tls"`
+	TLS *TLS `option:"backend.tls" protects:"yes"`
 	// HTTP2 has HAProxy speak HTTP/2 to the servers; with TLS only to those that offer it.
 	HTTP2 bool `option:"backend.protocol"`
 	// Locality is one of inventory.Localities. Servers' weights account for it. Where servers of other regions are backups, Region is

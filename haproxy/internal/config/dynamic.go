@@ -180,12 +180,17 @@ func withProbes(cfg *Config) *Config {
 	out := *cfg
 	out.Backends = slices.Clone(cfg.Backends)
 	for i := range out.Backends {
-		probe := func(name string, weight uint16) Server {
-			return Server{Name: name, Address: probeAddress, Port: 80, Weight: weight, ServerID: MaxServerID, ID: 1, Hostname: "probe"}
-		}
-		out.Backends[i].Servers = []Server{probe(serverPrefix+"0", 0), probe(serverPrefix+"1", ServingWeight)}
+		out.Backends[i].Servers = probeServers()
 	}
 	return &out
+}
+
+// probeServers returns a server without a weight, and one with a weight.
+func probeServers() []Server {
+	probe := func(name string, weight uint16) Server {
+		return Server{Name: name, Address: probeAddress, Port: 80, Weight: weight, ServerID: MaxServerID, ID: 1, Hostname: "probe"}
+	}
+	return []Server{probe(serverPrefix+"0", 0), probe(serverPrefix+"1", ServingWeight)}
 }
 
 // RenderServers renders a valid configuration after a change of servers. mismatches names the backends whose servers have other options

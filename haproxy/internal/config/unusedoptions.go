@@ -19,8 +19,9 @@ import (
 //
 //	option:"backend.paths"  the key that users set
 //	needs:"/https_only"     the option is looked up in a map at run time, by a rule that has this text
-//	fix:"/paths"            clients can bypass the option unless a rule has this text, which released templates lack
-//	ignored:"error"         the configuration is rejected; other options only warn, because released versions accepted such templates
+//	fix:"/paths"            clients can bypass the option unless a rule has this text, so a template without it is rejected
+//	protects:"yes"          ignoring the option exposes something, so the template is rejected
+//	ignored:"error"         the template is rejected if its output does not change at all; other options only warn
 
 const templateFix = "copy the rules from the built-in template (`doproxy generate --default-template`)"
 
@@ -61,6 +62,9 @@ func newOptionProbe(t *template.Template, cfg *Config) *optionProbe {
 	}
 	for i := range small.Backends {
 		servers := cfg.Backends[i].Servers
+		if len(servers) == 0 && cfg.Backends[i].TLS != nil { // a template may have that option only in its server lines
+			servers = probeServers()
+		}
 		small.Backends[i].Servers = servers[:min(1, len(servers))]
 	}
 	if data, err := json.Marshal(small); err != nil || json.Unmarshal(data, &p.cfg) != nil {
@@ -127,27 +131,37 @@ func (p *optionProbe) without(t *template.Template, fields ...reflect.Value) []b
 	return p.without(t, fields[1:]...)
 }
 
-// checkOptions returns an error for each option with ignored:"error" that a template ignores.
+// checkOptions returns an error for each option that a template must implement, and ignores or lets clients bypass.
 func checkOptions(t *template.Template, cfg *Config) error {
 	p := newOptionProbe(t, cfg)
+	if len(p.options) == 0 {
+		return nil
+	}
+
+	custom, standard := p.rules(t), p.rules(Builtin)
 	var all []error
 	for _, o := range p.options {
-		if o.tag.Get("ignored") != "error" {
-			continue
-		}
-		isIgnored := bytes.Equal(p.without(t), p.without(t, o.fields...))
-		if o.tag.Get("json") != "" { // one of Backend.Options: no released template has to keep passing, so the test is exact
-			isIgnored = p.ignores(t, o, p.rules(t), p.rules(Builtin))
-		}
-		if isIgnored {
+		switch {
+		case p.ignoresRequired(t, o, custom, standard):
 			all = append(all, fmt.Errorf("the template ignores %s: %s", o, templateFix))
+		case lacks(custom, standard, o.tag.Get("fix")):
+			all = append(all, fmt.Errorf("the template lets clients bypass %s: %s", o, templateFix))
 		}
 	}
 	return errors.Join(all...)
 }
 
-// TemplateWarning names the options of a valid configuration that a custom template ignores, or lets clients bypass. It is empty if there
-// are none.
+// ignoresRequired reports whether t ignores an option for which it is rejected.
+func (p *optionProbe) ignoresRequired(t *template.Template, o *option, custom, standard string) bool {
+	isRequired := o.tag.Get("ignored") == "error"
+	isOfOptions := o.tag.Get("json") != "" // one of Backend.Options
+	if o.tag.Get("protects") != "" || isRequired && isOfOptions {
+		return p.ignores(t, o, custom, standard)
+	}
+	return isRequired && bytes.Equal(p.without(t), p.without(t, o.fields...))
+}
+
+// TemplateWarning names the options of a valid configuration that a custom template ignores. It is empty if there are none.
 func TemplateWarning(t *template.Template, cfg Config) string {
 	p := newOptionProbe(t, &cfg)
 	if len(p.options) == 0 {
@@ -158,8 +172,6 @@ func TemplateWarning(t *template.Template, cfg Config) string {
 	for _, o := range p.options {
 		if p.ignores(t, o, custom, standard) {
 			problems = append(problems, "ignores "+o.String())
-		} else if lacks(custom, standard, o.tag.Get("fix")) {
-			problems = append(problems, "lets clients bypass "+o.String())
 		}
 	}
 	if len(problems) == 0 {
