@@ -342,7 +342,7 @@ func unsetOf(f *schema.Field, field protoreflect.FieldDescriptor) string {
 	case !f.IsOptional(), slices.Contains(behavior, annotations.FieldBehavior_REQUIRED):
 		return "required"
 	case f.Tag.Get("initial") != "":
-		return f.Unset() + "; " + f.Tag.Get("initial") + " in a new cluster"
+		return f.Tag.Get("initial")
 	}
 	return f.Unset()
 }

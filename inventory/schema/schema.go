@@ -8,7 +8,7 @@
 //	default:"2s"       what zero stands for
 //	none:"no limit"    what a field that is not set means, in words, where the default does not say it
 //	zero:"no limit"    what a zero that is set means, in words
-//	initial:"50"       what a new cluster has
+//	initial:"50"       what an agent stores if it is not set
 //	min:"1" max:"9"    bounds of a value that is set
 //	step:"1s"          what a duration must be a multiple of; 1ms if it is not there, which is what HAProxy takes
 //	oneof:"a b"        the words that it may be; the first is the default, unless "none" describes another

@@ -1429,8 +1429,8 @@ type Container struct {
 	// Runs in a worker's container every 30 seconds, and exits with 0 while the worker can do its work.
 	// It gates deploys and drives healing. Only for worker pools.
 	HealthCommand []string `protobuf:"bytes,33,rep,name=health_command,json=healthCommand,proto3" json:"health_command,omitempty"`
-	// Set by doproxy, so that a template keeps the container defaults that it began with.
-	// Values: 0 to 1.
+	// Set by doproxy, and has no effect: every new droplet gets the same container defaults.
+	// Values: 0 to 1. Default: 1.
 	RuntimeVersion int32 `protobuf:"varint,28,opt,name=runtime_version,json=runtimeVersion,proto3" json:"runtime_version,omitempty"`
 	// Commands that run on a schedule, or with `doproxy job run`.
 	Jobs []*Job `protobuf:"bytes,30,rep,name=jobs,proto3" json:"jobs,omitempty"`
@@ -2045,7 +2045,7 @@ type Backend struct {
 	// server-sent events (SSE) and gRPC streams.
 	// Values: 100ms to 24h. Default: haproxy.timeouts.server.
 	Timeout *durationpb.Duration `protobuf:"bytes,15,opt,name=timeout,proto3" json:"timeout,omitempty"`
-	// Health check Host header, with an optional port: app.example.com:8080. A new container pool gets its first host.
+	// Health check Host header, with an optional port: app.example.com:8080. A container pool gets its first host.
 	// Default: localhost, or tls.server_name.
 	HealthHost string `protobuf:"bytes,16,opt,name=health_host,json=healthHost,proto3" json:"health_host,omitempty"`
 	// Health check port, such as a management port.
@@ -2117,12 +2117,13 @@ type Backend struct {
 	// Values: 1 to 1000000, or 0 for no limit. Default: no limit.
 	MaxBodyMib int32 `protobuf:"varint,74,opt,name=max_body_mib,json=maxBodyMib,proto3" json:"max_body_mib,omitempty"`
 	// Health checks send X-Forwarded-Proto: https if the site has HTTPS, and a container pool without
-	// hosts checks the site's name. A new container pool gets true, and keeps its value if it is omitted.
-	// Default: false.
+	// hosts checks the site's name. A container pool keeps its value if it is omitted. One that has no
+	// value gets true only from an apply or deploy that one of several load balancers tries first.
+	// Default: true with a container.
 	HealthAsClient *bool `protobuf:"varint,75,opt,name=health_as_client,json=healthAsClient,proto3,oneof" json:"health_as_client,omitempty"`
-	// Keep a page and its assets on one release, with a cookie that is set only during a deploy. A new
-	// container pool gets true, and keeps its value if it is omitted.
-	// Default: false.
+	// Keep a page and its assets on one release, with a cookie that is set only during a deploy. A
+	// container pool keeps its value if it is omitted.
+	// Default: true with a container.
 	GenerationAffinity *bool `protobuf:"varint,76,opt,name=generation_affinity,json=generationAffinity,proto3,oneof" json:"generation_affinity,omitempty"`
 	// Options for a path or other requests, at most 50. Every rule that matches applies, and a later
 	// one overrides an earlier one.
@@ -2136,7 +2137,7 @@ type Backend struct {
 	MaxRequestsPerClient int32 `protobuf:"varint,79,opt,name=max_requests_per_client,json=maxRequestsPerClient,proto3" json:"max_requests_per_client,omitempty"`
 	// End a request at the application when its client closes the connection. Turn it off for clients
 	// that half-close after sending.
-	// Default: true in a new cluster.
+	// Default: true.
 	AbortOnClose  *bool `protobuf:"varint,80,opt,name=abort_on_close,json=abortOnClose,proto3,oneof" json:"abort_on_close,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3648,9 +3649,9 @@ type Policy struct {
 	MaxAge *durationpb.Duration `protobuf:"bytes,30,opt,name=max_age,json=maxAge,proto3" json:"max_age,omitempty"`
 	// When replacements for max_age may start.
 	MaintenanceWindow *MaintenanceWindow `protobuf:"bytes,31,opt,name=maintenance_window,json=maintenanceWindow,proto3" json:"maintenance_window,omitempty"`
-	// Time over which a draining droplet's WebSockets and server-sent event streams are closed. A new
-	// container pool without drain_deadline gets 30s, and keeps its value if it is omitted.
-	// Values: 1s to 168h. Default: drain_deadline.
+	// Time over which a draining droplet's WebSockets and server-sent event streams are closed. A
+	// container pool keeps its value if it is omitted.
+	// Values: 1s to 168h. Default: 30s with a container and no drain_deadline, otherwise drain_deadline.
 	StreamDrainDeadline *durationpb.Duration `protobuf:"bytes,32,opt,name=stream_drain_deadline,json=streamDrainDeadline,proto3" json:"stream_drain_deadline,omitempty"`
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
@@ -5770,7 +5771,7 @@ func (x *Defaults) GetProject() string {
 // Cloud firewall management.
 type FirewallSettings struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Keep cloud firewall rules in sync with the pools. `doproxy launch` enables it for new clusters.
+	// Keep cloud firewall rules in sync with the pools. `doproxy launch` enables it.
 	// Omitting it keeps the current value. false also silences the warning about exposed droplets.
 	// Default: not set.
 	Managed       *bool `protobuf:"varint,1,opt,name=managed,proto3,oneof" json:"managed,omitempty"`
@@ -5929,8 +5930,9 @@ func (x *InboundRule) GetFrom() []string {
 // Cluster-wide limits, in addition to each pool's max. 0 means no limit.
 type Limits struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Maximum droplets across all pools and phases. Omitting it keeps the current value.
-	// Values: 1 to 1000000, or 0 for no limit. Default: not set; 50 in a new cluster.
+	// Maximum droplets across all pools and phases. Omitting it keeps the current value. The default
+	// is at least twice the droplets that the cluster has when it gets this limit.
+	// Values: 1 to 1000000, or 0 for no limit. Default: 50.
 	Droplets *int32 `protobuf:"varint,1,opt,name=droplets,proto3,oneof" json:"droplets,omitempty"`
 	// Maximum hourly cost of all pools' droplets.
 	//
@@ -5939,8 +5941,9 @@ type Limits struct {
 	CostHourlyMicros int64 `protobuf:"varint,2,opt,name=cost_hourly_micros,json=costHourlyMicros,proto3" json:"cost_hourly_micros,omitempty"`
 	// Maximum droplet creates in any hour, including failed ones but excluding deleted pools. A retry
 	// after no response counts again, because the first request may have succeeded. Omitting it keeps
-	// the current value.
-	// Values: 1 to 1000000, or 0 for no limit. Default: not set; 100 in a new cluster.
+	// the current value. The default is at least twice the droplets that the cluster has when it gets
+	// this limit.
+	// Values: 1 to 1000000, or 0 for no limit. Default: 100.
 	CreatesHourly *int32 `protobuf:"varint,3,opt,name=creates_hourly,json=createsHourly,proto3,oneof" json:"creates_hourly,omitempty"`
 	// Maximum percentage of a pool being removed concurrently. One droplet is always allowed.
 	// Values: 1 to 100. Default: no limit.
@@ -6242,7 +6245,7 @@ type Https struct {
 	// Default: none.
 	PlainHttp []string `protobuf:"bytes,10,rep,name=plain_http,json=plainHttp,proto3" json:"plain_http,omitempty"`
 	// TLS ciphers. modern requires forward secrecy and AEAD; compatible keeps OpenSSL's defaults.
-	// Values: modern or compatible. Default: modern in a new cluster.
+	// Values: modern or compatible. Default: modern.
 	Ciphers string `protobuf:"bytes,11,opt,name=ciphers,proto3" json:"ciphers,omitempty"`
 	// Serve only your own certificates, and order none.
 	CustomOnly    bool `protobuf:"varint,12,opt,name=custom_only,json=customOnly,proto3" json:"custom_only,omitempty"`
