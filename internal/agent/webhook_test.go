@@ -82,8 +82,8 @@ func TestWebhook(t *testing.T) {
 		c.Doproxy("pause")
 		c.Doproxy("resume")
 		c.Await("a condition", func() error {
-			for _, condition := range c.Conditions() {
-				if condition.Type == condition.WebhookFailing && condition.Parameters[condition.ParameterWebhook] == "ops" {
+			for _, x := range c.Conditions() {
+				if x.Type == condition.WebhookFailing && x.Parameters[condition.ParameterWebhook] == "ops" {
 					return nil
 				}
 			}
