@@ -50,13 +50,13 @@ func TestUpgrade(t *testing.T) {
 				c.ok(i, scale...)
 			}
 		}
-		c.follows(size, "app-0", "app-1")
 		eventually(t, "the rollout is complete", func() error {
-			if out := c.ok(0, "rollout", "history", "web"); !strings.Contains(out, "2: ") || !strings.Contains(out, "complete") {
+			if out := c.ok(0, "rollout", "history", "web"); !secondIsComplete.MatchString(out) {
 				return fmt.Errorf("%s", out)
 			}
 			return nil
 		})
+		c.follows(size, "app-0", "app-1")
 		c.checkKeeps(kept)
 		kept = c.dropletIDs()
 		c.checkStoreAndAccess(token)
@@ -76,6 +76,9 @@ func TestUpgrade(t *testing.T) {
 	c.awaitContainer("app-0", "running")
 	load.end()
 }
+
+// secondIsComplete matches the history of a pool whose second generation has rolled out.
+var secondIsComplete = regexp.MustCompile(`(?m)^2: .*\bcomplete\b`)
 
 // withNewImage returns a printed pool with another image and a quick rollout.
 func withNewImage(spec string) string {
