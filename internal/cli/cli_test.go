@@ -599,8 +599,8 @@ func TestWarningsOfPools(t *testing.T) {
 			t.Errorf("%q does not warn: %s%s", args, got.out, got.err)
 		}
 	}
-	text := fullStatus(styles["80"], epoch, &doproxyv1.GetStatusResponse{Pools: b.fake.pools})
-	if !strings.Contains(text, "▲ web: backend.plaintext_over_internet") {
+	text := fullStatus(styles["80"], epoch, &doproxyv1.GetStatusResponse{Pools: b.fake.pools, Health: b.fake.health()})
+	if !strings.Contains(text, "web: backend.plaintext_over_internet") {
 		t.Errorf("status on a terminal does not warn:\n%s", text)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/render"
+	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/ui/view"
 	"github.com/doproxy/doproxy/inventory"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -106,6 +107,7 @@ func TestGoldenRenderings(t *testing.T) {
 	leaving.Droplets[0].Phase, leaving.Droplets[1].Phase = doproxyv1.Phase_PHASE_DRAINING, doproxyv1.Phase_PHASE_DELETING
 	leaving.Droplets[0].Health[0].Sessions = 12
 	night := nightmare()
+	badPools := lists.Map(bad.pools, bad.diagnosedPool)
 	drain := render.OperationView{Operation: api.DrainOperation(&doproxyv1.DrainNodeResponse{
 		Node:          &doproxyv1.Node{Name: "nodes/lb2"},
 		ReservedIps:   []*doproxyv1.ReservedIp{{Address: "45.55.96.47", Error: "422 The droplet is locked by another event"}},
@@ -131,11 +133,11 @@ func TestGoldenRenderings(t *testing.T) {
 		var b strings.Builder
 		show := func(title, text string) { fmt.Fprintf(&b, "=== %s\n%s", title, st.ColorSuccess(text)) }
 		show("print", render.DropletsTable(st, epoch, good.droplets, nil, ""))
-		show("print on a bad day", render.DropletsTable(st, epoch, bad.droplets, bad.pools, bad.storeErr))
+		show("print on a bad day", render.DropletsTable(st, epoch, bad.droplets, badPools, bad.storeErr))
 		show("print of nothing", render.DropletsTable(st, epoch, nil, nil, ""))
 		show("status", fullStatus(st, epoch, status(good)))
 		show("status on a bad day", fullStatus(st, epoch, status(bad)))
-		show("pools", render.PoolsTable(st, epoch, bad.pools))
+		show("pools", render.PoolsTable(st, epoch, badPools))
 		show("pools get", render.PoolText(st, epoch, good.pools[0]))
 		show("create", strings.Join(render.OperationView{Operation: api.CreateOperation(progress)}.Lines(st, epoch, 75*time.Second, ""), "\n"))
 		show("delete", strings.Join(render.OperationView{Operation: api.DeleteOperation(leaving)}.Lines(st, epoch.Add(10*time.Second), 5*time.Second, "cannot connect to lb1:7400: connection refused; retrying"), "\n"))
@@ -143,7 +145,7 @@ func TestGoldenRenderings(t *testing.T) {
 			{Field: "desired", Before: "3", After: "5"}, {Field: "template.vpc", After: "u-u-i-d"}, {Field: "template.user_data", Before: "a\nb", After: strings.Repeat("long ", 40)},
 		}}, true))
 		show("status of a bad night", fullStatus(st, epoch, status(night)))
-		show("standing", st.Findings(epoch, view.Findings(epoch, status(night), nil)))
+		show("standing", st.Findings(epoch, view.Findings(status(night))))
 		show("forecast", render.ForecastText(st, growth))
 		show("drain", strings.Join(drain.Lines(st, epoch, 5*time.Second, ""), "\n"))
 		show("failover", strings.Join(render.OperationView{Operation: api.FailoverOperation(&doproxyv1.FailoverResponse{ReservedIp: night.ips[1]})}.Lines(st, epoch, 5*time.Second, ""), "\n"))

@@ -14,6 +14,7 @@ import (
 
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/render"
+	"github.com/doproxy/doproxy/internal/model/problem"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -62,6 +63,7 @@ func TestFivePoolsFit80By24(t *testing.T) {
 	res.Health = &pb.Health{State: pb.Health_STATE_CRITICAL}
 	for range 5 {
 		res.Health.Problems = append(res.Health.Problems, &pb.Condition{Message: "outage" + strings.Repeat(" word", 30), Fix: "wait"})
+		res.Health.Diagnosis = problem.Fold(res.GetHealth().GetProblems(), nil)
 		status := render.NewStatus(output.Style{Terminal: true, Width: 80, Height: 24}, epoch, res, failingTraffic())
 		for _, lines := range [][]string{status.Fitted(), status.Top("", nil)} {
 			screen := strings.Join(lines, "\n")

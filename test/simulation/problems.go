@@ -100,7 +100,7 @@ func (d *displays) compare(paged []*pb.Condition) error {
 	if err != nil {
 		return err
 	}
-	shown := withoutAdvice(view.Findings(time.Now(), status, nil))
+	shown := withoutAdvice(view.Findings(status))
 	if !slices.IsSortedFunc(shown, func(a, b view.Finding) int { return int(b.Condition.GetSeverity() - a.Condition.GetSeverity()) }) {
 		return fmt.Errorf("`status` does not have the worst first: %q", lists.Map(shown, describeFinding))
 	}
@@ -160,11 +160,11 @@ func (d *displays) comparePools(ctx context.Context, shown []view.Finding) error
 		if err != nil {
 			return err
 		}
-		if err := compareListing("pool get", shown, view.PoolFindings(time.Now(), p), name); err != nil {
+		if err := compareListing("pool get", shown, view.PoolFindings(p), name); err != nil {
 			return err
 		}
 	}
-	return compareListing("pool list", shown, view.PoolFindings(time.Now(), list.GetPools()...), names...)
+	return compareListing("pool list", shown, view.PoolFindings(list.GetPools()...), names...)
 }
 
 func (d *displays) compareNodes(ctx context.Context, shown []view.Finding) error {

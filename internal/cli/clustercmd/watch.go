@@ -113,7 +113,7 @@ func showConditions(s *session.Session) {
 	if err != nil {
 		return
 	}
-	text := s.Style.Findings(s.Options.Now(), view.Findings(s.Options.Now(), output.Sanitized(res), nil))
+	text := s.Style.Findings(s.Options.Now(), view.Findings(output.Sanitized(res)))
 	if s.Format == "table" && text != "" {
 		s.Print(text + "\n")
 		return

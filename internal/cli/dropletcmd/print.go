@@ -55,7 +55,7 @@ func printDroplets(s *session.Session, pool string) error {
 		}
 		if len(members) > 0 {
 			tables = append(tables, s.Style.Table(now, output.TableOf(members, view.PoolMemberColumns(members)), true),
-				s.Style.Findings(now, render.ServerFindings(now, members, pools)))
+				s.Style.Findings(now, render.ServerFindings(members, pools)))
 		}
 		s.Print(output.JoinParagraphs(tables...))
 		return nil

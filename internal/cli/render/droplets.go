@@ -29,7 +29,7 @@ func DropletsPlain(droplets []*doproxyv1.Droplet) (text string) {
 
 // DropletsTable lists droplets for a terminal, with indexes, problems and cost.
 func DropletsTable(st output.Style, now time.Time, droplets []*doproxyv1.Droplet, pools []*doproxyv1.Pool, stale string) string {
-	problems := ServerFindings(now, droplets, pools)
+	problems := ServerFindings(droplets, pools)
 	if stale != "" { // the note above the table says it
 		problems = slices.DeleteFunc(problems, func(f view.Finding) bool { return f.Type == string(inventory.EventStoreUnreachable) })
 	}
@@ -55,9 +55,9 @@ func DropletsTable(st output.Style, now time.Time, droplets []*doproxyv1.Droplet
 }
 
 // ServerFindings returns the problems of pools and their droplets or members, without advice on the pools' files.
-func ServerFindings(now time.Time, servers []*doproxyv1.Droplet, pools []*doproxyv1.Pool) []view.Finding {
+func ServerFindings(servers []*doproxyv1.Droplet, pools []*doproxyv1.Pool) []view.Finding {
 	isAdvice := func(f view.Finding) bool { return f.Type == "" }
-	return view.WithDroplets(slices.DeleteFunc(view.PoolFindings(now, pools...), isAdvice), servers, pools...)
+	return view.WithDroplets(slices.DeleteFunc(view.PoolFindings(pools...), isAdvice), servers, pools...)
 }
 
 // HeldDroplets returns the distinct names of the droplets whose removal is blocked.

@@ -128,7 +128,7 @@ func PoolText(st output.Style, now time.Time, p *doproxyv1.Pool) string {
 		variants = st.Table(now, output.TableOf(p.GetVariantStatuses(), view.VariantColumns), true) + st.Text(view.VariantNotes(now, p))
 		p.VariantStatuses = nil // the table has them
 	}
-	findings := view.PoolFindings(now, p)
+	findings := view.PoolFindings(p)
 	return output.JoinParagraphs(fields, variants, poolNotes(st, now, []*doproxyv1.Pool{p}, nil), st.Findings(now, findings))
 }
 
@@ -151,7 +151,7 @@ const noPools = "There are no pools. Define one in a file and run doproxy apply 
 // PoolsTable lists pools and their problems for a terminal.
 func PoolsTable(st output.Style, now time.Time, pools []*doproxyv1.Pool) string {
 	return output.JoinParagraphs(st.Table(now, output.TableOf(pools, view.PoolColumns), true)+poolNotes(st, now, pools, nil),
-		st.Findings(now, view.PoolFindings(now, pools...)))
+		st.Findings(now, view.PoolFindings(pools...)))
 }
 
 func poolNotes(st output.Style, now time.Time, pools []*doproxyv1.Pool, shown []*doproxyv1.Condition) string {

@@ -14,7 +14,7 @@ import (
 func PoolStatus(st output.Style, now time.Time, p *doproxyv1.Pool, servers []*doproxyv1.Droplet, isTable bool) string {
 	p = output.Sanitized(p)
 	pools, conditions := []*doproxyv1.Pool{p}, p.GetConditions()
-	findings := st.Findings(now, view.WithDroplets(view.PoolFindings(now, p), servers, p))
+	findings := st.Findings(now, view.WithDroplets(view.PoolFindings(p), servers, p))
 	columns, line := view.DropletColumns(servers), view.DropletLine
 	if p.GetMembers() != nil {
 		columns, line = view.PoolMemberColumns(servers), view.PoolMemberLine

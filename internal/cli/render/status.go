@@ -28,7 +28,7 @@ type Status struct {
 // NewStatus prepares the responses for display. traffic may be nil.
 func NewStatus(st output.Style, now time.Time, res *doproxyv1.GetStatusResponse, traffic *doproxyv1.GetTrafficResponse) Status {
 	s := Status{st: st, now: now, res: output.Sanitized(res), traffic: view.NewTraffic(output.Sanitized(traffic))}
-	s.findings = s.traffic.Findings(view.Findings(now, s.res, nil))
+	s.findings = s.traffic.Findings(view.Findings(s.res))
 	return s
 }
 
@@ -67,7 +67,7 @@ func (s Status) Summary() []string {
 	}
 
 	st, res := s.st, s.res
-	verdict := view.Verdict(res, s.findings)
+	verdict := view.Verdict(res)
 	head := "cluster " + st.Bold(output.OrDash(view.ClusterName(res))) + ": " + st.Tone(verdict.Tone, verdict.Text)
 	facts := view.ClusterFacts(res)
 	if res.GetBackup() != nil {
@@ -88,7 +88,7 @@ func (s Status) Summary() []string {
 // isAllWell reports whether the cluster has at most advice, and all nodes and reserved IPs are in service.
 func (s Status) isAllWell() bool {
 	hasProblem := slices.ContainsFunc(s.findings, func(f view.Finding) bool { return f.Tone != view.Quiet })
-	isHealthy := view.Verdict(s.res, s.findings).Tone == view.Good
+	isHealthy := view.Verdict(s.res).Tone == view.Good
 	return isHealthy && !hasProblem && !s.hasNodeOut() && view.AreAddressesAssigned(s.res)
 }
 
@@ -233,10 +233,8 @@ func (s Status) head(subtitle string) output.Section {
 	if res.GetBackup() != nil {
 		head = append(head, "backup "+view.BackupAge(s.now, res.GetBackup()))
 	}
-	if res.GetHealth() != nil {
-		verdict := view.Verdict(res, nil)
-		head[0] += ": " + st.Tone(verdict.Tone, verdict.Text)
-	}
+	verdict := view.Verdict(res)
+	head[0] += ": " + st.Tone(verdict.Tone, verdict.Text)
 	return output.NewSection(st.Text(strings.Join(head, "  ·  ")+"\n"+subtitle), 0)
 }
 

@@ -15,7 +15,7 @@ import (
 // Finding is a problem or a note, ready for display. The server decides what the problems are: see server/internal/condition.
 type Finding struct {
 	ID      string // stays the same for as long as it stands
-	Type    string // of its condition, or of the one that a newer agent would report; may be empty
+	Type    string // of its condition; may be empty
 	Tone    Tone   // Bad if clients may notice, Quiet if nothing is wrong, else Warn
 	About   string // the resource, such as "pools/web"; empty is the cluster
 	Message string
@@ -59,31 +59,24 @@ func (f Finding) Involves(name string) bool {
 	return slices.ContainsFunc(f.All(), func(o Finding) bool { return o.About == name })
 }
 
-// Findings returns the cluster's problems, worst first, followed by advice on its configuration. Only older agents need certificates.
-func Findings(now time.Time, s *pb.GetStatusResponse, certificates []*pb.SiteCertificate) []Finding {
+// Findings returns the cluster's problems, worst first, followed by advice on its configuration.
+func Findings(s *pb.GetStatusResponse) []Finding {
 	d := s.GetHealth().GetDiagnosis()
-	if d == nil {
-		return legacyFindings(now, s, certificates)
+	if d == nil { // an empty list would say that nothing is wrong
+		return []Finding{{ID: "undiagnosed", Tone: Warn, Message: "this node's version is too old to report the cluster's problems",
+			Fix: "upgrade the cluster: see `doproxy help docs/upgrading.md`"}}
 	}
 	return append(problemFindings(d), advice(s.GetNodes(), s.GetPools())...)
 }
 
 // PoolFindings returns the part of Findings that affects pools, which come from GetPool or ListPools.
-func PoolFindings(now time.Time, pools ...*pb.Pool) []Finding {
-	diagnoses := lists.Map(pools, (*pb.Pool).GetDiagnosis)
-	if slices.Contains(diagnoses, nil) {
-		return legacyPoolFindings(now, pools)
-	}
-	return append(problemFindings(diagnoses...), advice(nil, pools)...)
+func PoolFindings(pools ...*pb.Pool) []Finding {
+	return append(problemFindings(lists.Map(pools, (*pb.Pool).GetDiagnosis)...), advice(nil, pools)...)
 }
 
 // NodeFindings returns the part of Findings that involves nodes, which come from GetNode or ListNodes.
 func NodeFindings(nodes []*pb.Node) []Finding {
-	diagnoses := lists.Map(nodes, (*pb.Node).GetDiagnosis)
-	if slices.Contains(diagnoses, nil) {
-		return legacyNodeFindings(nodes)
-	}
-	return append(problemFindings(diagnoses...), advice(nodes, nil)...)
+	return append(problemFindings(lists.Map(nodes, (*pb.Node).GetDiagnosis)...), advice(nodes, nil)...)
 }
 
 // problemFindings returns each problem once, in the server's order. Ranks may change between the pages of a list, so they do not
@@ -138,17 +131,17 @@ func advice(nodes []*pb.Node, pools []*pb.Pool) (all []Finding) {
 func nodeAdvice(n *pb.Node, add func(Finding)) {
 	id := ID(n.GetName())
 	if warning := n.GetTemplateWarning(); warning != "" {
-		add(Finding{ID: "template-" + id, About: n.GetName(), Tone: Warn, Message: warning})
+		add(Finding{ID: "template-" + id, About: n.GetName(), Message: warning})
 	}
 	if n.GetFormerFile() != "" {
-		add(Finding{ID: "former-" + id, About: n.GetName(), Tone: Quiet, Message: "the HAProxy configuration from before doproxy is saved as " +
+		add(Finding{ID: "former-" + id, About: n.GetName(), Message: "the HAProxy configuration from before doproxy is saved as " +
 			n.GetFormerFile(), Fix: "delete it when you no longer need it"})
 	}
 }
 
 func poolAdvice(p *pb.Pool, add func(Finding)) {
 	for _, w := range p.GetWarnings() {
-		add(Finding{ID: "warning-" + w.GetField() + "-" + ID(p.GetName()), Tone: Warn, About: p.GetName(),
+		add(Finding{ID: "warning-" + w.GetField() + "-" + ID(p.GetName()), About: p.GetName(),
 			Message: Key(w.GetField()) + ": " + w.GetMessage()})
 	}
 }

@@ -15,12 +15,12 @@ var verdicts = map[pb.Health_State]Cell{
 	pb.Health_STATE_CRITICAL: {Text: "Critical", Tone: Bad},
 }
 
-// Verdict returns the cluster's health as the agent judged it. For an older agent, it follows from the first of the Findings.
-func Verdict(s *pb.GetStatusResponse, findings []Finding) Cell {
+// Verdict returns the cluster's health as the agent judged it.
+func Verdict(s *pb.GetStatusResponse) Cell {
 	if verdict, isKnown := verdicts[s.GetHealth().GetState()]; isKnown {
 		return verdict
 	}
-	return legacyVerdict(findings)
+	return Cell{Text: "Unknown", Tone: Warn}
 }
 
 func severityTone(c *pb.Condition) Tone {
@@ -56,12 +56,12 @@ func isDown(d *pb.Droplet) bool {
 	return d.GetUnhealthyTime() != nil || d.GetPhase() == pb.Phase_PHASE_SERVING && 2*down > max(len(d.GetHealth()), int(d.GetNodesLive()))
 }
 
-// storeFix returns the agent's advice for an unreachable store. Older agents send none.
+// storeFix returns the agent's advice for an unreachable store, or "".
 func storeFix(s *pb.GetStatusResponse) string {
 	for _, c := range s.GetHealth().GetProblems() {
-		if inventory.EventType(c.GetType()) == inventory.EventStoreUnreachable && c.GetFix() != "" {
+		if inventory.EventType(c.GetType()) == inventory.EventStoreUnreachable {
 			return c.GetFix()
 		}
 	}
-	return "restart the store's members; if most are lost, see `doproxy help docs/disaster-recovery.md`"
+	return ""
 }

@@ -23,7 +23,7 @@ func StatusLines(now time.Time, s *pb.GetStatusResponse) string {
 	b.WriteString("usage: " + UsageText(s) + "\n")
 	if s.GetStoreError() != "" {
 		fmt.Fprintf(&b, "store: out of reach since %s: %s\n", Stamp(s.GetStoreErrorTime()), s.GetStoreError())
-		b.WriteString("warning: the leader, nodes and pools below are the last known state: " + storeFix(s) + "\n")
+		b.WriteString(strings.TrimSuffix("warning: the leader, nodes and pools below are the last known state: "+storeFix(s), ": ") + "\n")
 	} else if IsStale(s) {
 		b.WriteString("warning: the leader, nodes and pools below are the last known state: the store is read-only\n")
 	}

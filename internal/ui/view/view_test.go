@@ -6,50 +6,25 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/doproxy/doproxy/internal/ui/view"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// TestFindings: nothing is found in a cluster that is well or changes its size; what clients may notice comes first, and each cause
-// is said once.
-func TestFindings(t *testing.T) {
-	now := time.Unix(1e9, 0)
-	healthy := func() *pb.GetStatusResponse {
-		return &pb.GetStatusResponse{Leader: "nodes/lb1", Nodes: []*pb.Node{{Name: "nodes/lb1", Haproxy: "running"}},
-			Pools: []*pb.Pool{{Name: "pools/web", Desired: proto.Int32(5), Serving: 3, Starting: 2}}}
+// The views derive no problems, and must not show a cluster as healthy if its agent sends none.
+func TestStatusWithoutDiagnosis(t *testing.T) {
+	s := &pb.GetStatusResponse{Leader: "nodes/lb1"}
+	if got := view.Verdict(s); got.Tone == view.Good {
+		t.Errorf("got the verdict %q, want none that is good", got.Text)
 	}
-	for name, test := range map[string]struct {
-		change func(*pb.GetStatusResponse)
-		sites  []*pb.SiteCertificate
-		want   string // the ids, in order
-	}{
-		"all is well":       {func(*pb.GetStatusResponse) {}, nil, ""},
-		"a paused pool":     {func(s *pb.GetStatusResponse) { s.Pools[0].Pause = &pb.Pause{} }, nil, "pause-web"},
-		"no leader":         {func(s *pb.GetStatusResponse) { s.Leader = "" }, nil, "leader"},
-		"a silent node":     {func(s *pb.GetStatusResponse) { s.Nodes[0].SilentTime = timestamppb.New(now) }, nil, "node-lb1"},
-		"all droplets down": {func(s *pb.GetStatusResponse) { s.Pools[0].Unhealthy = 3; s.CloudError = "500" }, nil, "down-web cloud"},
-		"a pause that is a condition too": {func(s *pb.GetStatusResponse) {
-			s.Pause = &pb.Pause{}
-			s.Conditions = []*pb.Condition{{Key: "k", Type: "cluster.paused"}}
-		}, nil, "pause"},
-		"certificates": {func(*pb.GetStatusResponse) {}, []*pb.SiteCertificate{
-			{Host: "late", Reason: "refused", ExpireTime: timestamppb.New(now.Add(30 * 24 * time.Hour))},
-			{Host: "ending", ExpireTime: timestamppb.New(now.Add(time.Hour))}, {Host: "new"}}, "ends-ending order-late"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			s := healthy()
-			test.change(s)
-			var ids []string
-			for _, f := range view.Findings(now, s, test.sites) {
-				ids = append(ids, f.ID)
-			}
-			if got := strings.Join(ids, " "); got != test.want {
-				t.Errorf("found %q, want %q", got, test.want)
-			}
-		})
+	if got := view.Findings(s); len(got) != 1 || !strings.Contains(got[0].Fix, "upgrade") {
+		t.Errorf("got %v, want the advice to upgrade", got)
+	}
+
+	s.Health = &pb.Health{State: pb.Health_STATE_HEALTHY, Diagnosis: &pb.Diagnosis{}}
+	if got := view.Findings(s); got != nil {
+		t.Errorf("with an empty diagnosis: got %v, want none", got)
 	}
 }
 

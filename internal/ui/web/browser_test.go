@@ -73,7 +73,7 @@ func TestBrowser(t *testing.T) {
 			m.Nodes = append(m.Nodes, &pb.Node{Name: "nodes/lb-new", Haproxy: "running"})
 		}
 	}
-	wantText(t, browse(t, s, ""), "Needs attention", "lb-new", "&lt;script&gt;alert(1)")
+	wantText(t, browse(t, s, ""), "Critical", "lb-new", "&lt;script&gt;alert(1)")
 }
 
 // TestFieldInUse: while somebody changes a number, the page around it goes on, what is above ends, and the number and the focus stay.

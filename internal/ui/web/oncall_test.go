@@ -194,6 +194,9 @@ func TestRejectedCreatesAreNotStarting(t *testing.T) {
 	s := newContainerSite(t)
 	pool := s.api.answers["GetPool"].(*pb.Pool)
 	pool.Unhealthy, pool.CreateBackoff = 0, &pb.CreateBackoff{Message: "droplet limit", StopTime: timestamppb.Now()}
+	s.api.answers["GetStatus"].(*pb.GetStatusResponse).Health = &pb.Health{State: pb.Health_STATE_WARNING, Problems: []*pb.Condition{
+		{Type: "pool.backoff", Pool: "pools/web", StartTime: timestamppb.Now(), Message: "droplet limit", Fix: "`doproxy resume web`"},
+	}}
 	for _, path := range []string{"/", "/pools/web"} {
 		wantText(t, s.get(path), "1 pending", "Resume web")
 		wantNoText(t, s.get(path), "1 starting", "Starting: 1", `busy">2`)

@@ -1,6 +1,7 @@
 package web_test
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"html"
@@ -9,6 +10,7 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -20,6 +22,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	grouping "github.com/doproxy/doproxy/internal/model/problem"
 	"github.com/doproxy/doproxy/internal/ui/web"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -60,7 +63,23 @@ func (a *api) Invoke(_ context.Context, method string, request, response any, _ 
 		a.statuses++
 		a.onStatus(a.statuses, m)
 	}
+	a.diagnose(response)
 	return nil
+}
+
+// diagnose groups the problems of the status by their cause, as an agent does, and adds them to a response that has no diagnosis.
+func (a *api) diagnose(response any) {
+	switch m := response.(type) {
+	case *pb.GetStatusResponse:
+		m.Health = cmp.Or(m.GetHealth(), &pb.Health{State: pb.Health_STATE_HEALTHY})
+		m.Health.Diagnosis = cmp.Or(m.GetHealth().GetDiagnosis(), grouping.Fold(m.GetHealth().GetProblems(), nil))
+	case *pb.Pool:
+		whole, _ := a.answers["GetStatus"].(*pb.GetStatusResponse)
+		affectsPool := func(c *pb.Condition) bool { return c.GetPool() == m.GetName() || grouping.AffectsAllPools(c) }
+		d := grouping.Fold(whole.GetHealth().GetProblems(), nil)
+		d.Problems = slices.DeleteFunc(d.Problems, func(p *pb.Problem) bool { return !grouping.Has(p, affectsPool) })
+		m.Diagnosis = cmp.Or(m.GetDiagnosis(), d)
+	}
 }
 
 func (a *api) NewStream(context.Context, *grpc.StreamDesc, string, ...grpc.CallOption) (grpc.ClientStream, error) {
@@ -77,13 +96,15 @@ func newAPI() *api {
 		ActiveRollout: &pb.Rollout{Phase: "canary", Desired: 3, Updated: 1, Analysis: &pb.CanaryAnalysis{
 			Measures: []*pb.CanaryMeasure{{Name: "errors", Canary: .02, Stable: .01, Verdict: markup}}}}}
 	event := &pb.Event{Id: "1", Time: timestamppb.Now(), Type: "droplet.serving", Pool: "pools/web", Droplet: "pools/web/droplets/" + markup, Message: markup}
+	limit := &pb.Condition{Key: "k", Type: "limit.droplets", Pool: "pools/web", Message: markup, Fix: "run `doproxy " + markup + "`"}
+	down := &pb.Condition{Key: "d", Type: "haproxy.down", Node: "nodes/lb-2", Message: markup, Severity: pb.Severity_SEVERITY_CRITICAL}
 	return &api{requests: map[string][]proto.Message{}, answers: map[string]proto.Message{
 		"GetIdentity": &pb.Identity{Name: "token:" + markup, Role: pb.Role_ROLE_VIEWER},
 		"GetStatus": &pb.GetStatusResponse{Cluster: "test", Leader: "nodes/lb-1", Pools: []*pb.Pool{pool}, Events: []*pb.Event{event},
 			Nodes:       []*pb.Node{{Name: "nodes/lb-1", Haproxy: "running", Leader: true}, {Name: "nodes/lb-2", Haproxy: markup, Error: markup}},
 			ReservedIps: []*pb.ReservedIp{{Name: "reservedIps/203.0.113.9", Address: "203.0.113.9", Node: "nodes/lb-1", Reason: markup}},
 			DnsRecords:  []*pb.DnsRecord{{Fqdn: "www." + markup, Address: "203.0.113.9", Node: "nodes/lb-1"}},
-			Conditions:  []*pb.Condition{{Key: "k", Type: "limit.droplets", Pool: "pools/web", Message: markup, Fix: "run `doproxy " + markup + "`"}}},
+			Conditions:  []*pb.Condition{limit}, Health: &pb.Health{State: pb.Health_STATE_CRITICAL, Problems: []*pb.Condition{down, limit}}},
 		"ListSiteCertificates": &pb.ListSiteCertificatesResponse{Certificates: []*pb.SiteCertificate{{Host: markup, Reason: markup}}},
 		"GetPool":              pool,
 		"ListDroplets": &pb.ListDropletsResponse{Droplets: []*pb.Droplet{{Name: "pools/web/droplets/x", Hostname: markup, Reason: markup,

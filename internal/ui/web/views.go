@@ -51,7 +51,7 @@ func (p *Page) load(r *http.Request, conn grpc.ClientConnInterface, at string, e
 		return c, err
 	}
 	c.Work = work.GetOperations()
-	c.Findings = view.Findings(p.Now(), c.Status, c.Certificates)
+	c.Findings = view.Findings(c.Status)
 	c.Head, c.Me = p.head(r, ""), me
 	c.Head.At, c.Head.Who, c.Head.Cluster = at, view.Identity(me), view.ClusterName(c.Status)
 	return c, nil
@@ -186,7 +186,7 @@ func judge(c cluster) verdict {
 			failing = append(failing, view.ID(p.GetName()))
 		}
 	}
-	judged := view.Verdict(c.Status, c.Findings)
+	judged := view.Verdict(c.Status)
 	v := verdict{Tone: judged.Tone, Short: judged.Text, Long: c.clientsText(judged.Tone, failing, serving)}
 	if starting > 0 {
 		v.Long += " Starting: " + view.Number(int64(starting)) + "."
@@ -330,10 +330,7 @@ func (p *Page) pool(r *http.Request, conn grpc.ClientConnInterface) (any, error)
 		v.Offers = c.offers(name, "pause-pool")
 	}
 	v.RolloutOffers = append(c.offers(name, rolloutActions(v.Rollout)...), c.lastGoodRollback(name, v.Rollout)...)
-	v.Own = view.PoolFindings(p.Now(), pool)
-	if pool.GetDiagnosis() == nil {
-		v.Own = view.LegacyFindingsOfPool(c.Findings, name)
-	}
+	v.Own = view.PoolFindings(pool)
 	if len(v.Own) > 0 && v.Own[0].Tone != view.Quiet {
 		v.State.Tone = v.Own[0].Tone
 	}
