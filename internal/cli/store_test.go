@@ -107,9 +107,8 @@ func TestClusterMembers(t *testing.T) {
 	b.fake.unknown = "the members have no leader"
 	b.want(ExitUnavailable, "", "doproxy: cluster members: the members have no leader\n", "cluster", "members")
 	b.fake.unknown, b.fake.membership, b.fake.store = "", nil, "etcd"
-	b.want(ExitRefused, "", "doproxy: cluster members: lb2 uses etcd, whose members doproxy does not manage\n"+
-		"  fix: to use the integrated store, set raft.address in the node's doproxy.yml, restart its agent, then run `doproxy "+
-		"cluster init` or `doproxy cluster join`\n", "cluster", "members")
+	b.want(ExitRefused, "", "doproxy: cluster members: lb2 does not report the members of its store\n"+
+		"  fix: upgrade the cluster: see `doproxy help docs/upgrading.md`\n", "cluster", "members")
 }
 
 func TestVoterSummary(t *testing.T) {

@@ -63,7 +63,7 @@ func backup(s *session.Session, file string, secrets bool) error {
 			strings.Join(hashed, ", "))
 	}
 	if secrets && doc.Settings.GetIngress().GetHttps() != nil && doc.Certificates == nil {
-		s.Warnf("the backup lacks the certificates of ingress.https: the node cannot decrypt their keys now, or runs an older version; see " +
+		s.Warnf("the backup lacks the certificates of ingress.https: the node cannot decrypt their keys now; see " +
 			"`doproxy status`, and keep the previous backup")
 	}
 	warnOfMissingKeys(s, doc)

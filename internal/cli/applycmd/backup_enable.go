@@ -65,9 +65,6 @@ func enableBackups(s *session.Session, url, keyFile string, keepDays int32) erro
 	if err != nil {
 		return err
 	}
-	if before.GetBackup() == nil {
-		return s.Fail(errors.New("this node's version has no automatic backups"), "run `doproxy upgrade` first")
-	}
 	if err := checkFolder(s, url, bucket.Backups(names...), before, keepDays); err != nil {
 		return err
 	}

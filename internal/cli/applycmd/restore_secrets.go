@@ -5,9 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/doproxy/doproxy/client"
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/progress"
@@ -30,13 +27,10 @@ func restoreSecrets(s *session.Session, doc *session.Document, validate bool) (h
 	}
 	for _, send := range []func(*session.Session, *session.Document, bool) (string, error){sendRecoveryData, sendCertificates} {
 		what, err := send(s, doc, validate)
-		switch {
-		case status.Code(err) == codes.Unimplemented:
-			s.Warnf("this node's version cannot restore the backup's certificates and tokens: upgrade it, and restore again")
-			return hasChanges, nil
-		case err != nil:
+		if err != nil {
 			return false, err
-		case what != "":
+		}
+		if what != "" {
 			hasChanges = true
 			s.Print(verb + what + ".\n")
 		}
@@ -50,9 +44,6 @@ func restoreWithdrawals(s *session.Session, recoveryData string) error {
 		return nil
 	}
 	_, err := sendRecoveryData(s, &session.Document{RecoveryData: recoveryData}, false)
-	if status.Code(err) == codes.Unimplemented { // restoreSecrets has warned
-		return nil
-	}
 	return err
 }
 

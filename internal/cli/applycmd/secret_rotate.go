@@ -5,8 +5,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/doproxy/doproxy/internal/cli/clierr"
 	"github.com/doproxy/doproxy/internal/cli/command"
@@ -37,8 +35,6 @@ The values stay the same. After a leak, change them once you have rotated the ke
 func rotateSecretKey(s *session.Session, req *doproxyv1.RotateSecretKeyRequest, yes bool) error {
 	res, err := s.RotateSecretKey(s.Ctx, &doproxyv1.RotateSecretKeyRequest{Resume: req.GetResume(), ValidateOnly: true})
 	switch {
-	case status.Code(err) == codes.Unimplemented:
-		return s.Fail(err, "run `doproxy upgrade` first")
 	case err != nil:
 		return err
 	case req.GetValidateOnly():

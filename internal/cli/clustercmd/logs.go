@@ -3,7 +3,6 @@ package clustercmd
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -100,20 +99,11 @@ func trimLog[E interface{ GetTime() *timestamppb.Timestamp }](s *session.Session
 	return slices.DeleteFunc(entries, isOlder)
 }
 
-// readAccessLog fails if the server ignores the host filter, as older versions do.
-func readAccessLog(ctx context.Context, s *session.Session, req *doproxyv1.GetAccessLogRequest) (*doproxyv1.GetAccessLogResponse, error) {
-	res, err := s.GetAccessLog(ctx, req)
-	if entries := res.GetEntries(); req.GetHost() != "" && len(entries) > 0 && entries[0].GetHost() == "" {
-		return nil, errors.New("this load balancer's version cannot filter by host: upgrade it, or omit --host")
-	}
-	return res, err
-}
-
 func runLogs(s *session.Session, req *doproxyv1.GetAccessLogRequest, window logWindow) error {
 	if window.isUnlimited {
 		req.Limit = maxLogLines
 	}
-	res, err := readAccessLog(s.Ctx, s, req)
+	res, err := s.GetAccessLog(s.Ctx, req)
 	if err != nil {
 		return s.Fail(err)
 	}
@@ -135,7 +125,7 @@ func runLogs(s *session.Session, req *doproxyv1.GetAccessLogRequest, window logW
 	case req.Follow:
 		req.Cursor, req.Limit = res.GetCursor(), maxLogLines
 		return followLogs(s, func(ctx context.Context) error {
-			res, err := readAccessLog(ctx, s, req)
+			res, err := s.GetAccessLog(ctx, req)
 			if err == nil {
 				req.Cursor = res.GetCursor()
 				p.print(res)

@@ -43,7 +43,7 @@ func (q statusQuery) fetch(s *session.Session) (r statusReport, err error) {
 	ctx, cancel := context.WithTimeout(s.Ctx, view.TrafficTimeout)
 	defer cancel()
 	var calls sync.WaitGroup
-	calls.Go(func() { // older agents have no statistics, and the status is useful without them
+	calls.Go(func() { // the status is useful without the statistics
 		r.traffic, _ = s.GetTraffic(ctx, &doproxyv1.GetTrafficRequest{Pool: q.pool, AllDroplets: q.pool != ""})
 	})
 	r.status, err = s.Status(q.events)

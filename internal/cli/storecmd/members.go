@@ -174,11 +174,9 @@ func getMembers(s *session.Session) (*doproxyv1.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	if res.GetMembership() == nil && res.GetEtcd() == nil { // an older agent
-		why := fmt.Errorf("%s uses %s, whose members doproxy does not manage", output.NodeID(output.Sanitize(res.GetNode())),
-			output.Sanitize(res.GetType()))
-		return nil, clierr.New(clierr.ExitRefused, why, "to use the integrated store, set raft.address in the node's doproxy.yml, restart its "+
-			"agent, then run `doproxy cluster init` or `doproxy cluster join`")
+	if res.GetMembership() == nil && res.GetEtcd() == nil {
+		why := fmt.Errorf("%s does not report the members of its store", output.NodeID(output.Sanitize(res.GetNode())))
+		return nil, clierr.New(clierr.ExitRefused, why, "upgrade the cluster: see `doproxy help docs/upgrading.md`")
 	}
 	return res, nil
 }

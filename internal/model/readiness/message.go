@@ -5,7 +5,7 @@ import (
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// IsReported reports whether an API message has the result of Gaps. One from an older version does not.
+// IsReported reports whether an API message has the result of Gaps. m may be nil.
 func IsReported(m *pb.Node) bool { return m.GetReady() || len(m.GetUnreadyReasons()) > 0 }
 
 // FailureOf is Failure for a client of the API. m may be nil.
@@ -16,15 +16,10 @@ func FailureOf(m *pb.Node) string {
 	return Failure(&inventory.Node{HAProxy: m.GetHaproxy(), Error: m.GetError()})
 }
 
-// GapsOf is Gaps for a client of the API. An older version shows only whether HAProxy runs its configuration. m may be nil.
+// GapsOf is Gaps for a client of the API that is not limited to some pools. m may be nil.
 func GapsOf(m *pb.Node) []string {
-	switch {
-	case IsReported(m):
-		return m.GetUnreadyReasons()
-	case FailureOf(m) != "":
-		return []string{FailureOf(m)}
-	case m.GetAppliedRevision() == 0:
-		return []string{notLoaded}
+	if m == nil {
+		return []string{Failure(nil)}
 	}
-	return nil
+	return m.GetUnreadyReasons()
 }

@@ -7,7 +7,7 @@ import (
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// PoolMonthly returns the monthly price of a pool's droplets that keep running. Older agents send only the current cost.
+// PoolMonthly returns the monthly price of a pool's droplets that keep running. The response to a change has only the current cost.
 func PoolMonthly(p *pb.Pool) string {
 	if p.SteadyCostHourlyMicros == nil {
 		return Monthly(p.GetCostHourlyMicros())
@@ -18,9 +18,6 @@ func PoolMonthly(p *pb.Pool) string {
 // ClusterMonthly returns the monthly price of what keeps running, and says whether that includes the load balancers.
 func ClusterMonthly(s *pb.GetStatusResponse) (price, scope string) {
 	pools, balancers := s.GetSteadyCostHourlyMicros(), s.GetLoadBalancersCostHourlyMicros()
-	if s.SteadyCostHourlyMicros == nil {
-		pools = s.GetCostHourlyMicros()
-	}
 	if balancers == 0 {
 		return Monthly(pools), "without the load balancers"
 	}

@@ -159,7 +159,7 @@ func generationState(g *pb.Generation) Cell {
 	default:
 		state = Cell{Text: "not finished", Tone: Warn}
 	}
-	if g.GetOutcomeReason() == "" { // there is nothing to explain, or the node has an older version
+	if g.GetOutcomeReason() == "" { // there is nothing to explain
 		return state
 	}
 	return Cell{Text: outcomeText(g), Piped: state.PipedText(), Tone: Warn}

@@ -33,7 +33,7 @@ func SiteLines(s *pb.GetStatusResponse) string {
 }
 
 // PoolURL returns the URL at which clients reach a pool. It is empty if the pool gets no requests of its own, or the address is unknown.
-// s may be nil. The URL is the server's, unless the server is older or does not have the pool's route yet, as in a dry run.
+// s may be nil. The URL is the server's, unless the server does not have the pool's route yet, as in a dry run.
 func PoolURL(p *pb.Pool, s *pb.GetStatusResponse) string {
 	for _, listed := range s.GetPools() {
 		if listed.GetName() == p.GetName() && listed.Url != nil && hasSameRoute(listed.GetBackend(), p.GetBackend()) {

@@ -47,8 +47,8 @@ func refusedVariants(now time.Time, p *pb.Pool, shown []*pb.Condition) (refused 
 			text += " until " + Stamp(r.GetRetryTime())
 		}
 		if !slices.ContainsFunc(shown, func(c *pb.Condition) bool {
-			variant := c.GetParameters()[condition.ParameterVariant] // older leaders leave it out, and report each variant all the same
-			return isRefusal(c) && c.GetPool() == p.GetName() && (variant == "" || variant == v.GetName())
+			variant := c.GetParameters()[condition.ParameterVariant]
+			return isRefusal(c) && c.GetPool() == p.GetName() && variant == v.GetName()
 		}) {
 			text += ": " + r.GetMessage()
 		}

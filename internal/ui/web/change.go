@@ -94,9 +94,7 @@ func (p *Page) planChange(r *http.Request, conn grpc.ClientConnInterface) (any, 
 		v.Goal = ""
 	}
 	set(request, "validate_only", protoreflect.ValueOfBool(false))
-	if a.method != pb.ClusterService_ConfirmScaleIn_FullMethodName { // `doproxy ui` may call an older agent, which has no ID for it
-		set(request, "request_id", protoreflect.ValueOfString(rand.Text()))
-	}
+	set(request, "request_id", protoreflect.ValueOfString(rand.Text()))
 	text, err := protojson.Marshal(request)
 	v.Request = string(text)
 	return v, err

@@ -112,12 +112,12 @@ func TestReleaseAndJobs(t *testing.T) {
 
 func TestUnverifiedRelease(t *testing.T) {
 	s := newContainerSite(t)
-	s.api.answers["ListGenerations"].(*pb.ListGenerationsResponse).Generations[0].Generation.CompleteTime = timestamppb.Now()
-	guard := &pb.GuardResult{Verdict: "inconclusive", Message: "31 of 59 requests failed"}
-	s.api.answers["GetRollout"] = &pb.Rollout{Generation: 2, Guard: guard}
-	wantText(t, s.get("/pools/web"), "Generation 2 is unverified: 31 of 59 requests failed", ">unverified<")
+	g := s.api.answers["ListGenerations"].(*pb.ListGenerationsResponse).Generations[0].Generation
+	g.CompleteTime = timestamppb.Now()
+	g.Outcome, g.OutcomeReason = "unverified", "31 of 59 requests failed"
+	wantText(t, s.get("/pools/web"), "31 of 59 requests failed", ">unverified<")
 	wantNoText(t, s.get("/pools/web"), ">complete<")
-	guard.Verdict = "passed"
+	g.Outcome, g.OutcomeReason = "complete", ""
 	wantText(t, s.get("/pools/web"), ">complete<")
 	wantNoText(t, s.get("/pools/web"), "unverified")
 }

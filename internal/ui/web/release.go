@@ -25,8 +25,7 @@ type release struct {
 	JobTable view.Table
 	Error    string
 
-	Unverified string  // why the rollout guard could not verify Latest
-	Rollback   []offer // to the last good release
+	Rollback []offer // to the last good release
 }
 
 func (c cluster) loadRelease(ctx context.Context, conn grpc.ClientConnInterface, pool *pb.Pool) (r release) {
@@ -42,7 +41,6 @@ func (c cluster) loadRelease(ctx context.Context, conn grpc.ClientConnInterface,
 		r.Latest = all[0].GetGeneration()
 		r.History = c.releaseTable(pool.GetName(), all)
 		r.Rollback = c.lastGoodRollback(pool.GetName(), rollout)
-		r.markUnverified(rollout)
 	}
 	if err == nil && pool.GetTemplate().GetContainer() != nil {
 		var jobs *pb.ListJobsResponse
@@ -95,15 +93,6 @@ func (c cluster) lastGoodRollback(pool string, r *pb.Rollout) []offer {
 	}
 	target := r.GetUndoGeneration()
 	return []offer{{rollbackPath(pool, r.GetGeneration(), target), fmt.Sprint("Roll back to generation ", target)}}
-}
-
-// markUnverified replaces the latest generation's "complete" if the guard did not pass it. Older agents send no outcome that says so.
-func (r *release) markUnverified(rollout *pb.Rollout) {
-	guard, cells := rollout.GetGuard(), r.History.Rows[0].Cells
-	state := slices.IndexFunc(cells, func(c view.Cell) bool { return c.Tone == view.Good })
-	if state >= 0 && guard != nil && guard.GetVerdict() != string(inventory.VerdictPassed) && rollout.GetGeneration() == r.Latest.GetNumber() {
-		r.Unverified, cells[state].Text, cells[state].Tone = guard.GetMessage(), "unverified", view.Warn
-	}
 }
 
 // lastRun returns a job's latest run, or nil.
