@@ -3,7 +3,7 @@
 // A Client has every method of the API. It asks one node after the other: a request that only reads, or that counts once however often it
 // arrives, is repeated when its answer was lost. [Follow] opens a stream again that was lost. Errors are of the type [*Error].
 //
-// Each change gets a new request ID, unless the caller has set one. It is repeated only with agents that are known to honor that ID.
+// Each change gets a new request ID, unless the caller has set one. A retry has the same ID, so the change counts once.
 //
 // Which cluster is called, and as whom, comes from [Options], the environment and the contexts of the command line, so that a program
 // without options calls the cluster that `doproxy context use` chose.

@@ -3,7 +3,6 @@ package client
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -55,49 +54,30 @@ func (s *sender) prepare(request any) (any, error) {
 	}
 
 	if !s.hasBegun {
-		if err := s.begin(m); err != nil {
-			return nil, err
-		}
+		s.begin(m)
 		s.hasBegun = true
 	}
+	m = withID(m, s.requestID)
 	if field := s.known.lacking(m.ProtoReflect()); field != "" {
 		return nil, &unknownFieldError{field}
 	}
-	return withID(m, s.requestID), nil
+	return m, nil
 }
 
 // begin asks the node what it knows, once however many requests a stream has, and chooses the call's request ID.
-func (s *sender) begin(first proto.Message) (err error) {
-	message := first.ProtoReflect().Descriptor()
-	needsID := idField(first) != nil && Changes(s.method, first)
-	mayIgnoreID := needsID && slices.Contains(releasedWithoutID, s.method)
-
-	limit := knownWithin
-	if mayIgnoreID {
-		limit = AnswerTime
+func (s *sender) begin(first proto.Message) {
+	s.known = fieldsOf(s.ctx, s.cc, first.ProtoReflect().Descriptor().FullName())
+	if idField(first) != nil && Changes(s.method, first) {
+		s.requestID = cmp.Or(idOf(first), invocationOf(s.ctx).nextID())
 	}
-	s.known, err = fieldsOf(s.ctx, s.cc, message.FullName(), limit)
-	if !needsID {
-		return nil
-	}
-	if mayIgnoreID && IsPassing(err) { // another node can be asked as long as nothing was sent
-		return err
-	}
-
-	ids := invocationOf(s.ctx)
-	if !mayIgnoreID || s.known[message.FullName()][int32(idField(first).Number())] {
-		s.requestID = cmp.Or(idOf(first), ids.nextID())
-		return nil
-	}
-	return ids.admitWithoutID()
 }
 
 // knownFields are the fields that a node knows, by message.
 type knownFields map[protoreflect.FullName]map[int32]bool
 
 // fieldsOf asks a node for the definition of a message, and of all that it may hold; nil if it does not say.
-func fieldsOf(ctx context.Context, cc *grpc.ClientConn, message protoreflect.FullName, limit time.Duration) (knownFields, error) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+func fieldsOf(ctx context.Context, cc *grpc.ClientConn, message protoreflect.FullName) knownFields {
+	ctx, cancel := context.WithTimeout(ctx, knownWithin)
 	defer cancel()
 	var answer *reflectionpb.ServerReflectionResponse
 	err := withinQuota(ctx, func() error {
@@ -112,7 +92,7 @@ func fieldsOf(ctx context.Context, cc *grpc.ClientConn, message protoreflect.Ful
 		return err
 	})
 	if err != nil || answer.GetFileDescriptorResponse() == nil {
-		return nil, err
+		return nil
 	}
 	known := knownFields{}
 	for _, data := range answer.GetFileDescriptorResponse().GetFileDescriptorProto() {
@@ -121,7 +101,7 @@ func fieldsOf(ctx context.Context, cc *grpc.ClientConn, message protoreflect.Ful
 			known.add(protoreflect.FullName(file.GetPackage()), file.GetMessageType())
 		}
 	}
-	return known, nil
+	return known
 }
 
 func (k knownFields) add(parent protoreflect.FullName, messages []*descriptorpb.DescriptorProto) {

@@ -6,42 +6,16 @@ import (
 	"strconv"
 	"sync"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
-
-	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
-
-// releasedWithoutID lists the methods whose request ID older agents ignore. Every agent honors that of the other methods.
-var releasedWithoutID = []string{
-	doproxyv1.ClusterService_Apply_FullMethodName,
-	doproxyv1.ClusterService_ConfirmScaleIn_FullMethodName,
-	doproxyv1.ClusterService_RenewSiteCertificate_FullMethodName,
-	doproxyv1.ClusterService_RotateAcmeAccount_FullMethodName,
-	doproxyv1.ClusterService_RotateSecretKey_FullMethodName,
-	doproxyv1.ClusterService_Silence_FullMethodName,
-	doproxyv1.ClusterService_UpdateSettings_FullMethodName,
-	doproxyv1.DropletService_ImportDroplets_FullMethodName,
-	doproxyv1.NodeService_Failover_FullMethodName,
-	doproxyv1.PoolService_DeletePool_FullMethodName,
-	doproxyv1.PoolService_SetSizeOverride_FullMethodName,
-	doproxyv1.PoolService_UpdatePool_FullMethodName,
-}
-
-// errCannotRepeat is UNAVAILABLE, so that the client looks for an agent that can.
-var errCannotRepeat = status.Error(codes.Unavailable,
-	"the response was lost, and this node runs an older version that cannot safely repeat the request")
 
 // invocation keeps the changes of one Try from being made twice. It is safe for concurrent use.
 type invocation struct {
 	prefix string // of its request IDs
 
-	mu sync.Mutex
-	// withID and withoutID count the changes of the current attempt, by whether their agent honors request IDs.
-	withID, withoutID int
-	mayBeStored       bool // a change of an earlier attempt
+	mu      sync.Mutex
+	changes int // of the current attempt
 }
 
 type invocationKey struct{}
@@ -60,32 +34,15 @@ func invocationOf(ctx context.Context) *invocation {
 func (i *invocation) nextID() string {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.withID++
-	return i.prefix + strconv.Itoa(i.withID)
+	i.changes++
+	return i.prefix + strconv.Itoa(i.changes)
 }
 
-// admitWithoutID counts a change for an agent that may ignore request IDs, or rejects it if it could be a repeat.
-func (i *invocation) admitWithoutID() error {
+// endAttempt makes the next attempt begin with the first request ID again.
+func (i *invocation) endAttempt() {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if i.mayBeStored {
-		return errCannotRepeat
-	}
-	i.withoutID++
-	return nil
-}
-
-// endAttempt records a failed attempt, and reports whether another one is safe.
-func (i *invocation) endAttempt(mayHaveArrived bool) (isRepeatable bool) {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	if mayHaveArrived && i.withID > 0 {
-		i.mayBeStored = true
-	}
-	isRepeatable = !mayHaveArrived || i.withoutID == 0
-	i.withID = 0
-	i.withoutID = 0
-	return isRepeatable
+	i.changes = 0
 }
 
 // idField returns the request_id field of a request, or nil.

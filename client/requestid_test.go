@@ -126,24 +126,18 @@ func apply(ctx context.Context, c *client.Client) error {
 	})
 }
 
-// TestRetriesNeedAnHonoredID makes two calls, and loses the first response.
-func TestRetriesNeedAnHonoredID(t *testing.T) {
-	for _, tc := range []struct {
-		agents, want []string
-		isInDoubt    bool
-	}{
-		{[]string{"new"}, []string{"new 1", "new 1", "new 2"}, false},
-		{[]string{"new", "old", "unknown"}, []string{"new 1", "new 1", "new 2"}, false},
-		{[]string{"old", "new"}, []string{"old 0", "old 0"}, true},
-		{[]string{"unknown"}, []string{"unknown 0", "unknown 0"}, true},
+// TestRetriesKeepTheirID makes two calls, and loses the first response.
+func TestRetriesKeepTheirID(t *testing.T) {
+	for _, tc := range []struct{ agents, want []string }{
+		{[]string{"new"}, []string{"new 1", "new 1", "new 2"}},
+		{[]string{"unknown"}, []string{"unknown 1", "unknown 1", "unknown 2"}},
 	} {
 		for name, call := range map[string]func(context.Context, *client.Client) error{"renew": renew, "apply": apply} {
 			c, log := openLossy(t, tc.agents...)
-			if err := call(t.Context(), c); (client.DoubtOf(err) != nil) != tc.isInDoubt {
-				t.Errorf("%s on %v: got the error %v, want one with a doubt: %t", name, tc.agents, err, tc.isInDoubt)
-			}
-			if err := call(t.Context(), c); err != nil {
-				t.Errorf("second %s on %v: %v", name, tc.agents, err)
+			for range 2 {
+				if err := call(t.Context(), c); err != nil {
+					t.Errorf("%s on %v: %v", name, tc.agents, err)
+				}
 			}
 			if diff := cmp.Diff(tc.want, log.all); diff != "" {
 				t.Errorf("%s on %v: changes (-want +got):\n%s", name, tc.agents, diff)
@@ -152,11 +146,13 @@ func TestRetriesNeedAnHonoredID(t *testing.T) {
 	}
 }
 
-// TestOwnIDIsNotDropped: a caller that sets an ID may retry by itself, so it must learn that the agent would ignore the ID.
-func TestOwnIDIsNotDropped(t *testing.T) {
-	c, _ := openLossy(t, "old")
-	_, err := c.RenewSiteCertificate(t.Context(), &pb.RenewSiteCertificateRequest{Host: "shop.test", RequestId: "mine"})
-	if status.Code(err) != codes.Unimplemented {
+// TestIDIsNotDropped: an agent that would ignore the ID gets no change, because a retry could make it twice.
+func TestIDIsNotDropped(t *testing.T) {
+	c, log := openLossy(t, "old")
+	if err := renew(t.Context(), c); status.Code(err) != codes.Unimplemented {
 		t.Errorf("got %v, want UNIMPLEMENTED", err)
+	}
+	if len(log.all) > 0 {
+		t.Errorf("got the changes %v, want none", log.all)
 	}
 }

@@ -41,8 +41,7 @@ type Retry struct {
 	grpc.EmptyCallOption
 
 	// Repeat: the request may arrive twice, because it changes nothing or
-	// because its request id makes it count once. A change is never repeated
-	// once an agent that may ignore its request id could have received it.
+	// because its request id makes it count once.
 	Repeat bool
 	// Persist: keep trying until the context's deadline, or for a while if it has none, when a server was reached and then lost,
 	// or refuses for now. Otherwise each server is asked once.
@@ -167,7 +166,7 @@ func (t *trial) round(ctx context.Context, call Attempt) (isFinal bool, err erro
 		if err == nil {
 			return true, nil
 		}
-		isRepeatable := t.ids.endAttempt(sent && !isRejected(err) || !t.met.IsZero())
+		t.ids.endAttempt()
 		if _, isAway := errors.AsType[*unreachable](err); !isAway {
 			reached = err
 		}
@@ -176,9 +175,6 @@ func (t *trial) round(ctx context.Context, call Attempt) (isFinal bool, err erro
 		}
 		if ctx.Err() != nil {
 			return true, context.Cause(ctx)
-		}
-		if !isRepeatable {
-			return true, err
 		}
 		if isOfOtherVersion(err) && t.r.Repeat && i+1 < len(t.c.servers) {
 			t.next()
@@ -277,11 +273,6 @@ func IsPassing(err error) bool {
 
 // isOfOtherVersion tells whether a server does not know what it was asked, or this program does not know the answer.
 func isOfOtherVersion(err error) bool { return status.Code(err) == codes.Unimplemented }
-
-// isRejected reports whether a call certainly ended before it changed anything.
-func isRejected(err error) bool {
-	return changedNothing(err) || isOfOtherVersion(err) && !errors.Is(err, errUnread)
-}
 
 // changedNothing tells whether a server said so.
 func changedNothing(err error) bool {
