@@ -153,7 +153,7 @@ var troubles = []struct {
 	}, []string{"DoproxyStoreReadOnly"}},
 	{"a HAProxy refuses a change", agenttest.Options{}, func(c *agenttest.Cluster, r recording) error {
 		c.Nodes[0].HAProxy.RefuseChanges(errors.New("unknown keyword"))
-		c.Doproxy("scale", "web=4", "--wait=false")
+		c.Doproxy("scale", "web=4", "--no-wait")
 		r.record(c, 10*time.Minute)
 		return nil
 	}, []string{"DoproxyHAProxyRefusesConfiguration"}},
@@ -193,7 +193,7 @@ var troubles = []struct {
 	}, []string{"DoproxyHighErrorRate", "DoproxyHighLatency"}},
 	{"a size is sold out", agenttest.Options{}, func(c *agenttest.Cluster, r recording) error {
 		err := c.Cloud.SetSoldOut(context.Background(), dosim.SoldOut{Size: "s-1vcpu-1gb"})
-		c.Doproxy("scale", "web=5", "--wait=false")
+		c.Doproxy("scale", "web=5", "--no-wait")
 		r.record(c, 40*time.Minute)
 		return err
 	}, []string{"DoproxyPoolShort"}},

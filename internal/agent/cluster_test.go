@@ -29,7 +29,7 @@ func TestClusterLife(t *testing.T) {
 		}
 
 		crashed.Start()
-		c.Doproxy("scale", "web=2", "--wait")
+		c.Doproxy("scale", "web=2")
 		c.AwaitServing("web", 2)
 		if traffic := clients.Stop(); traffic.Failed > 0 || traffic.Answered == 0 {
 			t.Errorf("clients noticed: %+v", traffic)

@@ -261,7 +261,7 @@ func TestScaleAndApplyWait(t *testing.T) {
 	for _, c := range []struct{ args, out string }{
 		{"scale web=4", "web: wanted 2 → 4\nSuccess: web has 4 droplets, all serving.\n"},
 		{"scale web=4", "web: wanted 4 already\nSuccess: web has 4 droplets, all serving.\n"},
-		{"scale web=1 --wait", "web: wanted 4 → 1\nSuccess: web has 1 droplet, which is serving.\n"},
+		{"scale web=1", "web: wanted 4 → 1\nSuccess: web has 1 droplet, which is serving.\n"},
 		{"apply -f " + file, "api: created\nSuccess: api has 2 droplets, all serving.\n"},
 		{"apply -f " + file, "api: unchanged\n"},
 	} {

@@ -159,7 +159,7 @@ func TestHAProxyKilled(t *testing.T) {
 	})
 	kill(t, c.Nodes[0].HAProxyPID, syscall.SIGKILL)
 	eventually(t, "HAProxy serves again after its master was killed", func() error { _, err := answers(c.Nodes[0], 6); return err })
-	c.ok(1, "scale", "web=4", "--wait")
+	c.ok(1, "scale", "web=4")
 	c.follows(4)
 
 	// The demo shows which of its processes ends.
@@ -200,7 +200,7 @@ func TestEtcdWithoutQuorum(t *testing.T) {
 		c.startEtcd(cmd)
 	}
 	eventually(t, "scale works again", func() error {
-		if r := c.run(0, "scale", "web=5", "--wait"); r.code != 0 {
+		if r := c.run(0, "scale", "web=5"); r.code != 0 {
 			return fmt.Errorf("%+v", r)
 		}
 		return nil
@@ -242,7 +242,7 @@ func TestAgentsWithoutQuorum(t *testing.T) {
 	c.restart(1)
 	c.restart(2)
 	eventually(t, "scale works again", func() error {
-		if r := c.run(0, "scale", "web=5", "--wait"); r.code != 0 {
+		if r := c.run(0, "scale", "web=5"); r.code != 0 {
 			return fmt.Errorf("%+v", r)
 		}
 		return nil

@@ -17,7 +17,7 @@ func TestAllNodesLost(t *testing.T) {
 	t.Parallel()
 	c := start(t)
 	c.isLocal = true
-	c.ok(0, "scale", "web=4", "--wait")
+	c.ok(0, "scale", "web=4")
 	c.follows(4)
 	backup, names := filepath.Join(c.dir, "backup.yml"), c.droplets()
 	c.ok(0, "backup", "--secrets", "-f", backup)

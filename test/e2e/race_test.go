@@ -23,7 +23,7 @@ func TestClusterUnderRaceDetector(t *testing.T) {
 	leader := c.leader(0)
 	c.killed(leader)
 	c.restartWith(raced, leader)
-	c.ok((leader+1)%len(c.Nodes), "scale", "web=2", "--wait")
+	c.ok((leader+1)%len(c.Nodes), "scale", "web=2")
 	c.follows(2)
 
 	c.deployAndKeep()

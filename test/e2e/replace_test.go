@@ -35,7 +35,7 @@ func TestReplacements(t *testing.T) {
 		c.ok(0, "apply", "--no-wait", "--at-once", "-f", c.file("pool.yml", fmt.Sprintf(replacedPool, image)))
 	}
 	apply("debian-12-x64")
-	c.ok(0, "scale", fmt.Sprintf("web=%d", size), "--wait")
+	c.ok(0, "scale", fmt.Sprintf("web=%d", size))
 	nodes := slices.Clone(c.Nodes)
 	nodes[0].fresh = true
 	l := startLoad(t, nodes, 100)

@@ -120,7 +120,7 @@ func TestMigrateStore(t *testing.T) {
 		others := slices.DeleteFunc([]int{0, 1, 2}, func(i int) bool { return i == last })
 		restart(way[1], others...)
 		eventually(t, "work is done while nodes use either store", func() error {
-			if r := c.run(others[0], "scale", fmt.Sprint("web=", wanted), "--wait", "--timeout", "30s"); r.code != 0 {
+			if r := c.run(others[0], "scale", fmt.Sprint("web=", wanted), "--timeout", "30s"); r.code != 0 {
 				return fmt.Errorf("%s", r.stderr)
 			}
 			return nil
@@ -174,7 +174,7 @@ func TestRecoverStore(t *testing.T) {
 	}
 	c.restart(1)
 	eventually(t, "the node goes on alone", func() error {
-		if r := c.run(1, "scale", "web=4", "--wait"); r.code != 0 {
+		if r := c.run(1, "scale", "web=4"); r.code != 0 {
 			return fmt.Errorf("%s%s", r.stdout, r.stderr)
 		}
 		return nil

@@ -85,7 +85,7 @@ func TestTier(t *testing.T) {
 
 	// Nothing goes by a typo or by an index of another day.
 	c.print(t)
-	c.ok(2, "scale", "web=5", "--wait")
+	c.ok(2, "scale", "web=5")
 	for _, args := range [][]string{{"delete", "0"}, {"delete", "foo"}, {"delete", "web-3", "foo"}} {
 		if r := c.run(0, args...); r.code == 0 || r.stderr == "" {
 			t.Errorf("doproxy %s: exit code %d, stderr %q", strings.Join(args, " "), r.code, r.stderr)
@@ -238,8 +238,8 @@ func TestScalingUnderLoad(t *testing.T) {
 	c.follows(3)
 	reloads := c.reloads()
 	l := startLoad(t, c.Nodes, 500)
-	c.ok(0, "scale", "web=30", "--wait")
-	c.ok(1, "scale", "web=3", "--wait")
+	c.ok(0, "scale", "web=30")
+	c.ok(1, "scale", "web=3")
 	l.end()
 	c.follows(3)
 	if now := c.reloads(); !maps.Equal(now, reloads) {

@@ -72,7 +72,7 @@ func TestRebuild(t *testing.T) {
 	t.Parallel()
 	c := start(t, "--store", "etcd")
 	c.isLocal = true
-	c.ok(0, "scale", "web=5", "--wait")
+	c.ok(0, "scale", "web=5")
 	c.follows(5)
 	holder := c.awaitHolder(0, c.entry(0))
 	s, err := c.full(0)
@@ -166,7 +166,7 @@ func TestOldSnapshot(t *testing.T) {
 		}
 		return nil
 	})
-	c.ok(0, "scale", "web=7", "--wait")          // web-3 to web-6
+	c.ok(0, "scale", "web=7")                    // web-3 to web-6
 	c.ok(0, "delete", "web-0", "web-1", "web-6") // the last name of all is one that is gone
 	c.follows(4)
 	c.savedWith(4)
@@ -195,7 +195,7 @@ func TestOldSnapshot(t *testing.T) {
 	if now := c.droplets(); !slices.Equal(now, names) {
 		t.Errorf("droplets were %v and are %v", names, now)
 	}
-	c.ok(0, "scale", "web=5", "--wait")
+	c.ok(0, "scale", "web=5")
 	if now := c.droplets(); !slices.Contains(now, "web-7") {
 		t.Errorf("the name after web-6 is web-7: %v", now)
 	}
@@ -291,7 +291,7 @@ func TestBackupAndRestore(t *testing.T) {
 		t.Errorf("two backups differ:\n%s\n%s", saved, again)
 	}
 	c.ok(0, "apply", "-f", c.file("limits.yml", "limits: {droplets: 2}\n"))
-	c.ok(0, "scale", "web=1", "--wait")
+	c.ok(0, "scale", "web=1")
 	if out := c.ok(0, "restore", "-f", file, "--dry-run"); !strings.Contains(out, "desired") || !strings.Contains(out, "droplets") {
 		t.Errorf("restore --dry-run printed %s", out)
 	}
@@ -331,7 +331,7 @@ func TestOtherVersions(t *testing.T) {
 		c.edit(client, key, later)
 	}
 	c.ok(0, "apply", "-f", c.file("limits.yml", "limits: {droplets: 50}\n"))
-	c.ok(0, "scale", "web=4", "--wait")
+	c.ok(0, "scale", "web=4")
 	c.ok(1, "node", "drain", "lb-1", "--no-wait")
 	c.ok(1, "node", "undrain", "lb-1")
 	for _, key := range keys {
@@ -369,7 +369,7 @@ func TestOtherVersions(t *testing.T) {
 	for _, key := range []string{"droplets/web/web-77", "pools/broken", "somebody/elses", "ingress/ip/nonsense"} {
 		c.ok(0, "store", "delete", key, "--yes")
 	}
-	c.ok(0, "scale", "web=3", "--wait")
+	c.ok(0, "scale", "web=3")
 	c.follows(3)
 
 	l := startLoad(t, c.Nodes, 50)
@@ -389,7 +389,7 @@ func TestOtherVersions(t *testing.T) {
 	})
 	c.untouched()
 	c.edit(client, prefix+"meta", map[string]any{"schema": 1})
-	c.ok(0, "scale", "web=4", "--wait")
+	c.ok(0, "scale", "web=4")
 	l.end()
 }
 

@@ -28,12 +28,10 @@ func CompleteWith(cmd *cobra.Command, flag string, words ...string) {
 	_ = cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp))
 }
 
-// WaitFlags adds --no-wait and, for compatibility, a hidden --wait. The returned function reports whether to wait.
+// WaitFlags adds --no-wait. The returned function reports whether to wait.
 func WaitFlags(cmd *cobra.Command) func() bool {
 	noWait := cmd.Flags().Bool("no-wait", false, "return as soon as the request is stored")
-	wait := cmd.Flags().Bool("wait", true, "wait for the operation to finish")
-	_ = cmd.Flags().MarkHidden("wait")
-	return func() bool { return *wait && !*noWait }
+	return func() bool { return !*noWait }
 }
 
 // FollowFlag adds --follow and, for compatibility, a hidden --watch.

@@ -84,7 +84,7 @@ func (l *launcher) restoreBackup(ctx context.Context, member *provision.Remote) 
 	if l.backup == nil {
 		return nil
 	}
-	return l.runRestore(ctx, member, "restoring "+l.backup.path, "--no-wait", nil)
+	return l.runRestore(ctx, member, "restoring "+l.backup.path, nil, "--no-wait")
 }
 
 // awaitBackup waits until the cluster serves the restored backup.
@@ -93,7 +93,7 @@ func (l *launcher) awaitBackup(ctx context.Context, member *provision.Remote) er
 		return nil
 	}
 	diverged := divergedPools(statusOf(ctx, member)) // they may never match the backup, so awaitPools bounds their wait
-	if err := l.runRestore(ctx, member, "waiting for its pools, firewalls and addresses", "--wait", diverged); err != nil {
+	if err := l.runRestore(ctx, member, "waiting for its pools, firewalls and addresses", diverged); err != nil {
 		return err
 	}
 	l.steps.Done("backup", "restored")
@@ -106,7 +106,7 @@ func (l *launcher) awaitBackup(ctx context.Context, member *provision.Remote) er
 }
 
 // runRestore runs `doproxy restore` without load_balancers, which handOver sets to match the new nodes.
-func (l *launcher) runRestore(ctx context.Context, member *provision.Remote, state, waitFlag string, omittedPools []string) error {
+func (l *launcher) runRestore(ctx context.Context, member *provision.Remote, state string, omittedPools []string, flags ...string) error {
 	l.steps.Set("backup", state)
 	opts := l.local.optionsFor(member)
 	opts.Parse = func(string, []byte) (*cli.Document, error) {
@@ -118,7 +118,8 @@ func (l *launcher) runRestore(ctx context.Context, member *provision.Remote, sta
 		}
 		return doc, err
 	}
-	if _, err := cli.Call(ctx, opts, "--context", "local", "restore", "-f", "-", "--yes", waitFlag); err != nil {
+	args := append([]string{"--context", "local", "restore", "-f", "-", "--yes"}, flags...)
+	if _, err := cli.Call(ctx, opts, args...); err != nil {
 		l.steps.Failed("backup", explain(err))
 		return fmt.Errorf("--backup %s: %w", l.backup.path, err)
 	}
