@@ -150,13 +150,13 @@ func TestRefusedVariants(t *testing.T) {
 	now := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 	pool := &pb.Pool{Name: "pools/web", VariantStatuses: []*pb.VariantStatus{{Name: "large", Refusal: &pb.VariantRefusal{
 		Message: "it is sold out", RetryTime: timestamppb.New(now.Add(3 * time.Minute))}}}}
-	condition := &pb.Condition{Type: string(condition.VariantRefused), Pool: pool.Name,
+	refusal := &pb.Condition{Type: string(condition.VariantRefused), Pool: pool.Name,
 		Parameters: map[string]string{condition.ParameterVariant: "large"}}
-	if line := variantsLine(now, pool, []*pb.Condition{condition}); strings.Contains(line, "sold out") || !strings.Contains(line, "unavailable until") {
+	if line := variantsLine(now, pool, []*pb.Condition{refusal}); strings.Contains(line, "sold out") || !strings.Contains(line, "unavailable until") {
 		t.Errorf("the line is %s", line)
 	}
-	condition.Parameters[condition.ParameterVariant] = "small"
-	if line := variantsLine(now, pool, []*pb.Condition{condition}); !strings.Contains(line, "sold out") {
+	refusal.Parameters[condition.ParameterVariant] = "small"
+	if line := variantsLine(now, pool, []*pb.Condition{refusal}); !strings.Contains(line, "sold out") {
 		t.Errorf("beside the condition of another variant, the line is %s", line)
 	}
 	if line := variantsLine(now.Add(time.Hour), pool, nil); strings.Contains(line, "unavailable") {
