@@ -41,6 +41,7 @@ type fake struct {
 	doproxyv1.UnimplementedNodeServiceServer
 	doproxyv1.UnimplementedOperationServiceServer
 	doproxyv1.UnimplementedStoreServiceServer
+	doproxyv1.UnimplementedCustomCertificateServiceServer
 	clusterFake
 	storeFake
 	accessFake
@@ -49,6 +50,7 @@ type fake struct {
 	rollout    *rolloutFake
 	sites      []*doproxyv1.SiteCertificate
 
+	replacedHosts   []string                 // whose automatic certificates a custom one replaces
 	newPoolWarnings []*doproxyv1.PoolWarning // only in the response to Apply
 
 	mu        sync.Mutex
@@ -821,6 +823,7 @@ func (f *fake) serveOn(listener net.Listener, options ...grpc.ServerOption) (sto
 	doproxyv1.RegisterOperationServiceServer(s, f)
 	doproxyv1.RegisterStoreServiceServer(s, f)
 	doproxyv1.RegisterAccessServiceServer(s, f)
+	doproxyv1.RegisterCustomCertificateServiceServer(s, f)
 	done := make(chan struct{})
 	go func() { defer close(done); _ = s.Serve(listener) }()
 	return func() { s.Stop(); <-done }

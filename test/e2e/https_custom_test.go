@@ -38,7 +38,7 @@ func originCertificate(t testing.TB, file func(name, text string) string, serial
 	write := func(suffix, kind string, der []byte) string {
 		return file(fmt.Sprint(serial, suffix), string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})))
 	}
-	return []string{"https", "add", write(".pem", "CERTIFICATE", der), "--key-file", write(".key", "PRIVATE KEY", keyDER)}
+	return []string{"https", "add", write(".pem", "CERTIFICATE", der), "--key-file", write(".key", "PRIVATE KEY", keyDER), "--yes"}
 }
 
 // presents returns an error unless all nodes serve a serial number for a name. With ciphers, it uses TLS 1.2.

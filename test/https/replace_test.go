@@ -15,7 +15,9 @@ func TestReplacingAutomaticCertificateIsConfirmed(t *testing.T) {
 	for name, test := range map[string]replacement{
 		"declined":    {certified: wildcard, answer: "n\n", isAsked: true, isDeclined: true},
 		"confirmed":   {certified: wildcard, answer: "y\n", isAsked: true},
-		"script":      {certified: wildcard},
+		"script":      {certified: wildcard, isDeclined: true},
+		"script, yes": {certified: wildcard, flag: "--yes"},
+		"script, own": {certified: shop},
 		"yes":         {certified: wildcard, answer: "n\n", flag: "--yes"},
 		"its own":     {certified: shop, answer: "n\n"},
 		"listed name": {certified: wildcard, answer: "n\n", https: "names: [shop.example.com]"},

@@ -31,9 +31,9 @@ func httpsAddCommand(c *session.CLI) *cobra.Command {
 		Use: "add FILE", Short: "Add or replace your own TLS certificate",
 		Long: `Store a PEM certificate chain and its key in the cluster, and wait until all nodes
 serve it. It replaces the certificates of all its names, and is never renewed
-automatically. In a terminal, it asks before a wildcard replaces the automatic
-certificates of other hosts. For certificates from Let's Encrypt, see
-doproxy help tls.`,
+automatically. It asks before a wildcard replaces the automatic certificates of
+other hosts, so a script needs --yes for that. For certificates from Let's Encrypt,
+see doproxy help tls.`,
 		Example: "  doproxy https add origin.pem --key-file origin.key\n  doproxy https add chain-and-key.pem --dry-run",
 	}
 	var yes, dryRun bool
@@ -79,17 +79,20 @@ func readPair(file, keyFile string) (chain, key string, err error) {
 	return chain, key, err
 }
 
-// addCertificate sends the request and prints each warning once. Only a terminal is asked for confirmation. A script gets just the
-// warnings, because released versions accept its request.
+// addCertificate sends the request and prints each warning once. Replacing the automatic certificates of other hosts always needs a
+// confirmation, but only a terminal is asked about the key type.
 func addCertificate(s *session.Session, req *doproxyv1.AddCustomCertificateRequest, yes bool) (
 	res *doproxyv1.AddCustomCertificateResponse, err error,
 ) {
 	var printed []string
+	needsConfirmation := !yes && !req.GetValidateOnly()
 	canAsk := s.Format != "json" && s.Options.Interactive(s.In)
-	if canAsk && !yes && !req.GetValidateOnly() {
+	if needsConfirmation && canAsk {
 		if err := confirmKeyType(s, req.GetChain()); err != nil {
 			return nil, err
 		}
+	}
+	if needsConfirmation {
 		if printed, err = confirmReplacement(s, req); err != nil {
 			return nil, err
 		}
@@ -106,8 +109,7 @@ func addCertificate(s *session.Session, req *doproxyv1.AddCustomCertificateReque
 	return res, nil
 }
 
-// confirmReplacement asks before other hosts lose their automatic certificates, and returns the warnings that it has printed. An older
-// server names no such hosts.
+// confirmReplacement asks before other hosts lose their automatic certificates, and returns the warnings that it has printed.
 func confirmReplacement(s *session.Session, req *doproxyv1.AddCustomCertificateRequest) (printed []string, err error) {
 	dryRun := proto.CloneOf(req)
 	dryRun.ValidateOnly = true
@@ -120,8 +122,9 @@ func confirmReplacement(s *session.Session, req *doproxyv1.AddCustomCertificateR
 		s.Warnf("%s", output.Sanitize(warning))
 	}
 	s.Noticef("to keep a host's automatic certificate, first list all hosts that need one in ingress.https.names")
-	question := "Replace the automatic certificate of " + hostList(plan.GetReplacedAutomaticHosts()) + "?"
-	return plan.GetWarnings(), s.Confirm(question, "confirm it with --yes")
+	hosts := hostList(plan.GetReplacedAutomaticHosts())
+	question := "Replace the automatic certificate of " + hosts + "?"
+	return plan.GetWarnings(), s.Confirm(question, "to replace the automatic certificate of "+hosts+", add --yes")
 }
 
 // confirmKeyType asks before a certificate is served that many browsers reject.
