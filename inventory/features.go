@@ -44,12 +44,6 @@ func KnownFeatures() int { return MinLevel + len(featureNumbers) }
 // isEarlierBuild reports whether the node's level is below MinLevel. The first builds report no level, but every agent reports a version.
 func (n *Node) isEarlierBuild() bool { return n.Version != "" && n.Features < MinLevel }
 
-// IsKnownToAll reports whether every live node's version knows a line of features.txt.
-func (s *State) IsKnownToAll(feature string) bool {
-	_, known := s.olderNodes()
-	return known >= featureNumbers[feature]
-}
-
 // VersionSkew is what live nodes of older versions ignore, because they do not know it.
 type VersionSkew struct {
 	Features []string // for people: "backend.timeout of pool web"; empty if the nodes are below MinLevel
