@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"path/filepath"
 	"sync/atomic"
 	"time"
 
@@ -129,7 +128,7 @@ func newAgent(o Options) (*agent, error) {
 		journal:  inventory.NewJournal(store, store, keys, o.Logger),
 		webhooks: webhook.NewClient(o.Config.Cluster, "doproxy/"+o.Version, o.Webhooks),
 	}
-	saved, err := inventory.LoadState(savedPath(o.Config))
+	saved, err := inventory.LoadState(o.Config.SavedInventoryFile())
 	if err := checkClusterName(o.Config, err == nil); err != nil {
 		return nil, err
 	}
@@ -153,9 +152,6 @@ func newAgent(o Options) (*agent, error) {
 	}
 	return a, nil
 }
-
-// savedPath is the file of the node's last inventory.
-func savedPath(cfg *config.Config) string { return filepath.Join(cfg.StateDir, "inventory.json") }
 
 // parts builds the agent's parts, in the order in which they start.
 func (a *agent) parts() ([]part, error) {

@@ -233,7 +233,7 @@ func (c *checker) userData(p *config.Pool) {
 func (c *checker) cluster(ctx context.Context) {
 	state, err := c.ask(ctx)
 	if err != nil {
-		saved, savedErr := inventory.LoadState(savedPath(c.cfg))
+		saved, savedErr := inventory.LoadState(c.cfg.SavedInventoryFile())
 		switch {
 		case errors.Is(savedErr, fs.ErrNotExist):
 			return // this node was in no cluster

@@ -70,7 +70,7 @@ func (a *agent) newNode() (*nodeParts, error) {
 		return nil, err
 	}
 	n.balancer = node.NewBalancer(node.BalancerOptions{
-		Node: self.Name, Base: base, ConfigFile: cfg.ConfigFile, SavedFile: savedPath(a.cfg), Former: former,
+		Node: self.Name, Base: base, ConfigFile: cfg.ConfigFile, SavedFile: a.cfg.SavedInventoryFile(), Former: former,
 		HAProxy: n.haproxy, Mirror: a.mirror, Reporter: n.reporter, Journal: a.journal, Logger: a.logger, Now: a.o.Now,
 	})
 	n.requests = node.NewRequests(node.RequestsOptions{

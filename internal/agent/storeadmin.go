@@ -96,7 +96,7 @@ func (s *storeAdmin) Join(ctx context.Context, token string, abandon bool) error
 		}
 		s.mirror.Expect()
 		// For an agent that ends before it has read the new one.
-		if err := os.Rename(savedPath(s.cfg), savedPath(s.cfg)+".former"); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := os.Rename(s.cfg.SavedInventoryFile(), s.cfg.SavedInventoryFile()+".former"); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			s.logger.Error("cannot archive the previous inventory", "error", err)
 		}
 	})

@@ -20,7 +20,7 @@ const formerDefaultStore = "if the cluster's inventory is in etcd, the default i
 
 // hasSaved says whether this node has seen a cluster's inventory.
 func hasSaved(cfg *config.Config) bool {
-	_, err := os.Stat(savedPath(cfg))
+	_, err := os.Stat(cfg.SavedInventoryFile())
 	return err == nil
 }
 

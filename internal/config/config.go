@@ -185,3 +185,6 @@ func parse(file string, data []byte, w world) (*Config, error) {
 	}
 	return c, nil
 }
+
+// SavedInventoryFile returns the file with the node's last copy of the inventory.
+func (c *Config) SavedInventoryFile() string { return filepath.Join(c.StateDir, "inventory.json") }

@@ -47,6 +47,18 @@ func (s *Steps) Failed(name, state string) { s.set(name, state, failed) }
 // ShowLog prints a log above the steps, under a heading.
 func (s *Steps) ShowLog(heading string, log []string) { s.d.ShowLog(heading, log) }
 
+// ShowNotice prints a message above the steps, even if they are hidden.
+func (s *Steps) ShowNotice(text string) {
+	d := s.d
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.area != nil {
+		d.area.Draw(d.s.ErrStyle, nil)
+		defer d.draw()
+	}
+	d.s.Noticef("%s", text)
+}
+
 // Close stops the display and keeps its last frame.
 func (s *Steps) Close() { s.d.Close() }
 

@@ -16,8 +16,8 @@ type Formats struct {
 	RaftLog int `json:"raft_log"`
 	// Features is the binary's level, inventory.KnownFeatures. The first builds report none.
 	Features int `json:"features"`
-	// MinLevel is inventory.MinLevel, which aa59ee90 does not report. It orders two versions of the same level.
-	MinLevel int `json:"min_level"`
+	// Defaults is how many of changedDefaults the binary has.
+	Defaults int `json:"defaults"`
 }
 
 var (
@@ -28,7 +28,7 @@ var (
 
 // CurrentFormats returns those of this binary. TestRaftLogFormat fails when RaftLog must be raised.
 func CurrentFormats() Formats {
-	return Formats{Schema: inventory.Schema, RaftLog: 1, Features: inventory.KnownFeatures(), MinLevel: inventory.MinLevel}
+	return Formats{Schema: inventory.Schema, RaftLog: 1, Features: inventory.KnownFeatures(), Defaults: len(changedDefaults)}
 }
 
 func (f Formats) canRead(written Formats, usesRaft bool) bool {
@@ -37,7 +37,7 @@ func (f Formats) canRead(written Formats, usesRaft bool) bool {
 
 // compare is negative if f is of an older version than other, positive if it is of a newer one, and zero if the formats do not tell.
 func (f Formats) compare(other Formats) int {
-	return cmp.Or(cmp.Compare(f.Features, other.Features), cmp.Compare(f.MinLevel, other.MinLevel))
+	return cmp.Or(cmp.Compare(f.Features, other.Features), cmp.Compare(f.Defaults, other.Defaults))
 }
 
 // checkLevels rejects an upgrade from or to a build below inventory.MinLevel.

@@ -67,7 +67,12 @@ func Install(ctx context.Context, step Step, node, dir string, o Options, progre
 	if step == StepCompare {
 		return h.compare(ctx, o.Force)
 	}
-	return RunStep(ctx, h, step, o, progress)
+
+	report, err := RunStep(ctx, h, step, o, progress)
+	if err == nil && step == StepCheck && !report.Running {
+		report.ChangedDefaults, err = h.checkEffects(ctx, o)
+	}
+	return report, err
 }
 
 // loadEnvironment sets the variables in the agent's EnvironmentFile, which may hold the token.
@@ -94,11 +99,8 @@ func (h *host) Report(ctx context.Context) (r Report, err error) {
 	r.Version = strings.TrimPrefix(version, "client: ")
 	r.Installed = haveSameContent(h.file(binaryName), installedProgram)
 	r.Running = r.Installed && h.RunsInstalled(ctx)
-	previous := installedProgram
-	if r.Unfinished = exists(h.file(previousName)); r.Unfinished {
-		previous = h.file(previousName)
-	}
-	from, errFrom := formatsOf(ctx, previous)
+	r.Unfinished = exists(h.file(previousName))
+	from, errFrom := formatsOf(ctx, h.previousProgram())
 	to, errTo := formatsOf(ctx, h.file(binaryName))
 	if err := cmp.Or(errFrom, errTo, checkLevels(from, to)); err != nil {
 		return r, err
@@ -108,6 +110,14 @@ func (h *host) Report(ctx context.Context) (r Report, err error) {
 	}
 	r.Irreversible = !from.canRead(to, h.cfg.Raft != nil)
 	return r, nil
+}
+
+// previousProgram returns the binary that the upgrade replaces.
+func (h *host) previousProgram() string {
+	if exists(h.file(previousName)) {
+		return h.file(previousName)
+	}
+	return installedProgram
 }
 
 func (h *host) Check(ctx context.Context) error {

@@ -8,8 +8,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/doproxy/doproxy/inventory"
 )
 
 // The responses of builds to `node install formats`, as shell commands.
@@ -62,7 +60,7 @@ func TestUploadChecksLevels(t *testing.T) {
 func TestCompare(t *testing.T) {
 	current := CurrentFormats()
 	build := func(level int) string {
-		return fmt.Sprintf(`echo '{"schema":1,"raft_log":1,"features":%d,"min_level":%d}'`, level, inventory.MinLevel)
+		return fmt.Sprintf(`echo '{"schema":1,"raft_log":1,"features":%d,"defaults":%d}'`, level, len(changedDefaults))
 	}
 	for name, test := range map[string]struct {
 		release string

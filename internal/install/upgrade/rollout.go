@@ -37,8 +37,11 @@ type Rollout struct {
 	DryRun  bool
 	// MayDowngrade allows a release that is older than the installed version, if it has every feature in use.
 	MayDowngrade bool
+	// Announce gets each changed default that affects the cluster, once, after the checks and before a node switches. It may be nil.
+	Announce func(change string)
 
-	targets []*Target
+	announced []string
+	targets   []*Target
 }
 
 // Target is a node and the outcome of its upgrade.
@@ -62,6 +65,9 @@ func (r *Rollout) Run(ctx context.Context) ([]*Target, error) {
 		if err != nil && len(r.targets) == 0 {
 			return nil, fmt.Errorf("%w; no node was changed", err)
 		}
+		if err == nil {
+			r.announce(batch)
+		}
 		if r.targets = append(r.targets, batch...); err != nil || len(batch) == 0 || r.DryRun {
 			return r.targets, err
 		}
@@ -73,6 +79,18 @@ func (r *Rollout) Run(ctx context.Context) ([]*Target, error) {
 				return nil, fmt.Errorf("the new binary is installed, but the upgrade is incomplete on %w", err)
 			}
 			r.Display.Done(t.Name, "runs "+t.To)
+		}
+	}
+}
+
+// announce passes on the changed defaults that nodes have reported for the first time.
+func (r *Rollout) announce(batch []*Target) {
+	for _, t := range batch {
+		for _, change := range t.report.ChangedDefaults {
+			if r.Announce != nil && !slices.Contains(r.announced, change) {
+				r.announced = append(r.announced, change)
+				r.Announce(change)
+			}
 		}
 	}
 }

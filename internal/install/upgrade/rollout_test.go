@@ -35,6 +35,7 @@ type fakeMachine struct {
 	upAt                         time.Time
 	fault                        string // of the new version
 	isFinished                   bool
+	changedDefaults              []string
 }
 
 func inWorld(t *testing.T, name string, test func(t *testing.T, w *world)) {
@@ -112,7 +113,10 @@ func (w *world) expect(t *testing.T, failure, versions string) {
 }
 
 func (m *fakeMachine) Report(context.Context) (Report, error) {
-	return Report{"new", m.installed == "new", m.running == "new" && m.installed == "new", m.previous != "", m.w.irreversible, m.fault == "is older"}, nil
+	return Report{
+		Version: "new", Installed: m.installed == "new", Running: m.running == "new" && m.installed == "new", Unfinished: m.previous != "",
+		Irreversible: m.w.irreversible, Older: m.fault == "is older", ChangedDefaults: m.changedDefaults,
+	}, nil
 }
 
 func (m *fakeMachine) Check(context.Context) error {
@@ -145,6 +149,25 @@ func (m *fakeMachine) Restart(context.Context, *pb.Node) error {
 
 func (m *fakeMachine) Observe(context.Context) (View, error) {
 	return View{Nodes: m.w.nodes(), Store: &pb.Store{Node: "nodes/" + m.name}}, nil
+}
+
+func TestChangedDefaultsAreAnnouncedOnceBeforeAnyRestart(t *testing.T) {
+	for name, isDryRun := range map[string]bool{"upgrade": false, "dry run": true} {
+		inWorld(t, name, func(t *testing.T, w *world) {
+			w.DryRun = isDryRun
+			w.machines[0].changedDefaults = []string{"a", "b"}
+			w.machines[1].changedDefaults = []string{"a"}
+			var got []string
+			w.Announce = func(change string) { got = append(got, fmt.Sprintf("%s after %d restarts", change, len(w.restarts))) }
+
+			if _, err := w.Run(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			if want := []string{"a after 0 restarts", "b after 0 restarts"}; !slices.Equal(got, want) {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		})
+	}
 }
 
 func TestRollout(t *testing.T) {

@@ -52,7 +52,7 @@ type Options struct {
 	Force      bool          // restart even if nodes are unhealthy
 }
 
-// Report is a node's state after a step.
+// Report is a node's state after a step. Callers find it by the last opening brace of the installer's output, so it may have no other.
 type Report struct {
 	Version      string `json:"version"`      // of the release
 	Installed    bool   `json:"installed"`    // the installed binary is the release's
@@ -60,6 +60,9 @@ type Report struct {
 	Unfinished   bool   `json:"unfinished"`   // the node has begun to switch, and has neither finished nor rolled back
 	Irreversible bool   `json:"irreversible"` // the previous version cannot read what the release stores
 	Older        bool   `json:"older"`        // the release is older than the installed version
+
+	// ChangedDefaults describes the defaults that the release changes and that affect the cluster. Only StepCheck reports them.
+	ChangedDefaults []string `json:"changed_defaults,omitempty"`
 }
 
 func nameOf(n *pb.Node) string { return strings.TrimPrefix(n.GetName(), "nodes/") }

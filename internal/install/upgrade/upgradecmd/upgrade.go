@@ -51,13 +51,14 @@ func upgradeCommand(c *session.CLI) *cobra.Command {
 or a Linux binary. The default is this version. A downgrade needs FILE, and is rejected
 if that version lacks a feature in use.
 
-The file is uploaded over SSH and checked on every node first. Agents then restart one at
-a time, the leader last. If a node does not become healthy, all nodes are rolled back.
-Run the command again to resume after an interruption.`,
+The file is uploaded over SSH and checked on every node first. The command names each
+changed default that affects the cluster, and stops if one would lock an admin out.
+Agents then restart one at a time, the leader last. If a node does not become healthy, all
+nodes are rolled back. Run the command again to resume after an interruption.`,
 		Example: "  doproxy upgrade\n  doproxy upgrade doproxy_1.2.0_amd64.deb --dry-run\n  doproxy upgrade --via root@lb-1",
 	}
 	f := cmd.Flags()
-	f.BoolVar(&u.rollout.DryRun, "dry-run", false, "upload and check the file without installing it")
+	f.BoolVar(&u.rollout.DryRun, "dry-run", false, "upload and check the file, and list the changed defaults, without installing it")
 	f.StringSliceVar(&u.rollout.Only, "node", nil, "upgrade only this `NODE`; repeatable")
 	f.StringVar(&u.sum, "sha256", "", "expected `CHECKSUM` of the file (default: its entry in SHA256SUMS, if that is next to it)")
 	f.StringVar(&u.via, "via", "", "list the nodes over SSH on this `HOST`, if the API is not reachable")
@@ -105,6 +106,11 @@ func (u *upgradeRun) run(s *session.Session, args []string) error {
 	}
 	steps := progress.NewSteps(s, title)
 	u.rollout.Display = steps
+	changedDefaults := []string{}
+	u.rollout.Announce = func(change string) {
+		changedDefaults = append(changedDefaults, change)
+		steps.ShowNotice("changed default: " + change)
+	}
 	targets, err := u.rollout.Run(s.Ctx)
 	steps.Close()
 	if err != nil {
@@ -120,7 +126,7 @@ func (u *upgradeRun) run(s *session.Session, args []string) error {
 		}
 		fmt.Fprintln(&text, output.Sanitize(t.Name+" "+line))
 	}
-	return s.Show(map[string]any{"nodes": targets, "dry_run": u.rollout.DryRun}, text.String())
+	return s.Show(map[string]any{"nodes": targets, "dry_run": u.rollout.DryRun, "changed_defaults": changedDefaults}, text.String())
 }
 
 func (u *upgradeRun) statusOverSSH(ctx context.Context) (*pb.GetStatusResponse, error) {
