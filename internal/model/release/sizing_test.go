@@ -1,8 +1,9 @@
-package inventory_test
+package release_test
 
 import (
 	"testing"
 
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -16,9 +17,7 @@ func TestSizingRollsBack(t *testing.T) {
 		next := *w.Pools.Get("web")
 		next.Template.Image, next.Desired, next.Max = image, 6+i, 20
 		next.Autoscaling = &inventory.Autoscaling{RequestsPerSecond: 50, Concurrency: 20}
-		inventory.KeepSizing(w.State, &next)
-		w.begin(image, inventory.TriggerTemplate)
-		w.Pools.Set("web", &next)
+		w.State = release.Begin(w.State, release.Intent{Pool: &next}, w.now).ApplyTo(w.State)
 	}
 	p := w.Pools.Get("web")
 	if a := w.AutoscaledAs(p).Autoscaling; w.StableDesired(p) != 3 || a.RequestsPerSecond != 100 || a.Concurrency != 10 {
