@@ -113,7 +113,6 @@ var notRunbooks = map[string]string{
 	"Remote access":                 "it only names a flag of setup",
 	"SSH":                           "it says whom a new load balancer admits; see TestAdminsRepairEtcdInTurn",
 	"Platforms":                     "it lists the commands that need Linux; TestLaunch and TestUpgradeCommand cover its ways to launch",
-	"From dc785d52":                 "it only repeats launch; see TestLaunch",
 	"Restore an automatic backup":   "it needs a bucket; see the tests of automatic backups",
 	"Move to another cluster":       "it needs a second cluster; see TestTakeOver in test/restore",
 	"Rehearse a restore":            "it needs a second cluster; see TestRestoreDrill",
