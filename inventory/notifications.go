@@ -37,8 +37,8 @@ func (s *Settings) Webhooks() []Webhook {
 	return s.Notifications.Webhooks
 }
 
-// Webhook is a URL that the leader sends events to. Older versions drop members that they do not know, so a new one needs a case in
-// featureNumber.
+// Webhook is a URL that the leader sends events to. Levels do not cover the members of a list's elements, so nothing rejects a new
+// one beside an older node, which drops it.
 type Webhook struct {
 	Name string `json:"name" check:"name"`
 	URL  string `json:"url" check:"webhook_url"`

@@ -273,9 +273,7 @@ func (rec *recovery) recoverStore(ctx context.Context, survivors []string, lost 
 	}); err != nil {
 		return "", err
 	}
-	// The node's own program recovers, and older versions leave the files that they write to root.
-	dir := "'" + strings.ReplaceAll(log.Dir, "'", `'\''`) + "'"
-	if _, err := best.Run(ctx, whileStopped("doproxy cluster recover --yes && chown -R --reference="+dir+" "+dir), nil, nil); err != nil {
+	if _, err := best.Run(ctx, whileStopped("doproxy cluster recover --yes"), nil, nil); err != nil {
 		return "", fmt.Errorf("%s: %w", best.Name, err)
 	}
 	for deadline := time.Now().Add(answerTime); !hasLeader(ctx, best); {

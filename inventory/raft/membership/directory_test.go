@@ -9,9 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/raft/consensus"
 )
@@ -102,9 +99,6 @@ func TestPeers(t *testing.T) {
 
 // TestStatus: a member gets the error that another one had.
 func TestStatus(t *testing.T) {
-	if err := FromStatus(status.Error(codes.FailedPrecondition, "this member does not lead")); !errors.Is(err, consensus.ErrNoLeader) {
-		t.Errorf("a member of the released version that does not lead is understood as %v", err)
-	}
 	for _, err := range []error{consensus.ErrNoLeader, &ExpelledError{"was removed"}, inventory.Refuse("no member %q", "lb9"), inventory.ErrUnavailable, nil} {
 		got := FromStatus(ToStatus(err))
 		for _, kind := range []error{consensus.ErrNoLeader, inventory.ErrRefused, inventory.ErrUnavailable} {

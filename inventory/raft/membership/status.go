@@ -13,15 +13,11 @@ import (
 	"github.com/doproxy/doproxy/inventory/raft/consensus"
 )
 
-// A member that does not lead answers with notLeading as the reason in google.rpc.ErrorInfo. Members of the released version know, and
-// send, its words alone: they stay as they are.
-const (
-	notLeading      = "NOT_LEADING"
-	notLeadingWords = "this member does not lead"
-)
+// notLeading is the reason in google.rpc.ErrorInfo with which a member that does not lead responds.
+const notLeading = "NOT_LEADING"
 
 var errNotLeading = func() error {
-	st := status.New(codes.FailedPrecondition, notLeadingWords)
+	st := status.New(codes.FailedPrecondition, "this member does not lead")
 	if detailed, err := st.WithDetails(&errdetails.ErrorInfo{Reason: notLeading, Domain: "doproxy"}); err == nil {
 		st = detailed
 	}
@@ -35,7 +31,7 @@ func isNotLeading(s *status.Status) bool {
 			return info.GetReason() == notLeading
 		}
 	}
-	return s.Code() == codes.FailedPrecondition && s.Message() == notLeadingWords
+	return false
 }
 
 // ToStatus returns the gRPC status with which a member answers another.

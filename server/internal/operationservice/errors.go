@@ -20,6 +20,6 @@ func changeNotFound(id string) error {
 
 func requestWithoutOperation(id, target string) error {
 	return &api.Error{Code: codes.NotFound, Reason: api.ReasonRequestNotFound, Metadata: map[string]string{"request_id": id},
-		Message: fmt.Sprintf("request %s (%s) has no operation, because it took effect immediately or an older agent took it: "+
+		Message: fmt.Sprintf("request %s (%s) has no operation, because it took effect immediately: "+
 			"watch pools.POOL.size or pools.POOL.rollout instead", api.Quote(id), target)}
 }
