@@ -75,7 +75,7 @@ func nightmare() *fake {
 	f.nodes[2] = &doproxyv1.Node{Name: "nodes/lb3", SilentTime: timestamppb.New(epoch.Add(-3 * time.Hour))}
 	f.nodes[0].Conditions = []*doproxyv1.Condition{{
 		Key: "guard web", Type: "node.held", Pool: "pools/web", StartTime: timestamppb.New(epoch.Add(-time.Minute)), HeldDroplets: dropletNames("auto-nginx-9"),
-		Message: "keeps servers whose record vanished", Fix: "if they are to go, `doproxy confirm web`; otherwise see docs/operations.md, the scale-in guard holds something",
+		Message: "keeps servers whose record vanished", Fix: "if they are to go, `doproxy confirm web`; otherwise see docs/monitoring.md, the scale-in guard holds something",
 	}}
 	return f
 }
