@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/netip"
 	"regexp"
@@ -42,13 +41,7 @@ func (s *Service) GetAccessLog(ctx context.Context, req *pb.GetAccessLogRequest)
 	if query.Filter.Pools, query.Filter.Server, err = s.selectLogSource(ctx, state, req); err != nil {
 		return nil, err
 	}
-	results := s.log(ctx, query)
-	for i, r := range results {
-		if entries := r.Value.Entries; query.Filter.Host != "" && len(entries) > 0 && entries[0].Host == "" {
-			results[i].Err = errors.New("its version cannot filter by host")
-		}
-	}
-	nodes, coverage := splitResults(state, results)
+	nodes, coverage := splitResults(state, s.log(ctx, query))
 	hostnames := map[string]string{}
 	for _, d := range s.logged() {
 		hostnames[haproxy.ServerName(d.ID)] = api.Hostname(d)
