@@ -107,16 +107,7 @@ func TestUnchangedFileIsAwaited(t *testing.T) {
 				t.Errorf("got %d watches of the change and %d of the present state, want only the former", named, present)
 			}
 
-			req := requested(f, func(m *pb.ApplyRequest) bool { return !m.GetValidateOnly() })
-			if req.GetEtag() != "p1" {
-				t.Fatalf("got the etag %q, want the previewed p1", req.GetEtag())
-			}
-			if req.GetPool().Desired != nil {
-				t.Errorf("got the size %d, want none: it would confirm a scale-in without a prompt", req.GetPool().GetDesired())
-			}
-			if got, want := req.GetAwaitServingOnly(), args[0] == "restore"; got != want {
-				t.Errorf("await_serving_only: got %t, want %t", got, want)
-			}
+			checkUnchangedRequest(t, f, args[0])
 		})
 		t.Run(args[0]+" --no-wait", func(t *testing.T) {
 			_, f := changeCase{args: append(args, "--no-wait"), prepare: lacksDroplet}.run(t)
@@ -124,6 +115,21 @@ func TestUnchangedFileIsAwaited(t *testing.T) {
 				t.Errorf("got the request %v, want only a dry run", req)
 			}
 		})
+	}
+}
+
+// checkUnchangedRequest checks what a command has sent for a file without changes.
+func checkUnchangedRequest(t *testing.T, f *fake, command string) {
+	t.Helper()
+	req := requested(f, func(m *pb.ApplyRequest) bool { return !m.GetValidateOnly() })
+	if req.GetEtag() != "p1" {
+		t.Fatalf("got the etag %q, want the previewed p1", req.GetEtag())
+	}
+	if req.GetPool().Desired != nil {
+		t.Errorf("got the size %d, want none: it would confirm a scale-in without a prompt", req.GetPool().GetDesired())
+	}
+	if got, want := req.GetAwaitServingOnly(), command == "restore"; got != want {
+		t.Errorf("await_serving_only: got %t, want %t", got, want)
 	}
 }
 
