@@ -110,8 +110,9 @@ func Plan(in Input) Decision {
 		p.https = *https
 	}
 	if p.directory = cmp.Or(p.https.Directory, in.Directory); p.directory == "" && s.Settings.Ingress.HTTPS != nil && !p.https.CustomOnly {
-		p.condition(condition.HTTPSAuthorityUnavailable, "", "no certificate is ordered because this cluster uses a simulated DigitalOcean without "+
-			"real DNS names").Fix = "set ingress.https.directory to a test ACME server"
+		p.condition(condition.HTTPSAuthorityUnavailable, "",
+			"no certificate is ordered because this cluster uses a simulated DigitalOcean without "+
+				"real DNS names").Fix = "set ingress.https.directory to a test ACME server"
 		if len(s.CustomNames()) == 0 {
 			return p.out
 		}

@@ -332,7 +332,7 @@ pools:
     #  balance: roundrobin
     #  health_path: /
     #  health_host: localhost
-    #  # The default is true in a container pool.
+    #  # The default is true in a pool that is created with a container.
     #  health_as_client: false
     #  health_port: 80
     #  health_status: 200-399

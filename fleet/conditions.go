@@ -61,10 +61,12 @@ func reportUntrusted(s *inventory.State, uid string, notes *draft.Notes) {
 	case s.Err != nil:
 		// The store is unreachable: either the lease expires or the mirror catches up.
 	case meta == nil:
-		notes.AddCondition("meta", condition.FleetHeld, "", "", "the inventory's meta record is missing: reconciliation is suspended until it is restored")
+		notes.AddCondition("meta", condition.FleetHeld, "", "",
+			"the inventory's meta record is missing: reconciliation is suspended until it is restored")
 	case meta.UID != uid:
-		notes.AddCondition("meta", condition.FleetHeld, "", "", fmt.Sprintf("the inventory now belongs to cluster %s instead of %s: reconciliation "+
-			"is suspended", meta.UID, uid))
+		notes.AddCondition("meta", condition.FleetHeld, "", "",
+			fmt.Sprintf("the inventory now belongs to cluster %s instead of %s: reconciliation "+
+				"is suspended", meta.UID, uid))
 	default:
 		notes.AddCondition("meta", condition.FleetHeld, "", "", fmt.Sprintf(
 			"the inventory has schema %d, but this version supports up to %d: reconciliation is suspended", meta.Schema, inventory.Schema))

@@ -106,7 +106,8 @@ func (p *addressPlanner) planAddresses() {
 		case !wanted[a] && !p.lost:
 			if !q.ip.calling {
 				q.forget = true
-				p.event(q, condition.IngressForgotten, q.was.Node, fmt.Sprintf("%s is no longer in ingress.reserved_ips: its assignment is unchanged", a))
+				p.event(q, condition.IngressForgotten, q.was.Node,
+					fmt.Sprintf("%s is no longer in ingress.reserved_ips: its assignment is unchanged", a))
 			}
 		default:
 			all = append(all, q)

@@ -87,15 +87,17 @@ func (p *pass) holdUnreadable() {
 		p.lost = true
 	}
 	if p.lost {
-		p.condition("settings", condition.IngressHeld, "", "the settings are missing or unreadable: reserved IPs keep their recorded assignments, and "+
-			"DNS records are not updated").Fix = "restore them with `doproxy apply`"
+		p.condition("settings", condition.IngressHeld, "",
+			"the settings are missing or unreadable: reserved IPs keep their recorded assignments, and "+
+				"DNS records are not updated").Fix = "restore them with `doproxy apply`"
 	}
 }
 
 // holdRecord leaves alone what one record is about, and says why.
 func (p *pass) holdRecord(folder, name, why string) {
 	p.unread[folder+name] = true
-	p.condition("unreadable "+folder+name, condition.IngressHeld, "", fmt.Sprintf("the record of %s cannot be read, so it is not managed: %s", name, why))
+	p.condition("unreadable "+folder+name, condition.IngressHeld, "",
+		fmt.Sprintf("the record of %s cannot be read, so it is not managed: %s", name, why))
 }
 
 func (p *pass) isPaused() bool { return p.State.Pause != nil }

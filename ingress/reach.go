@@ -17,8 +17,9 @@ func (p *pass) reportReach() {
 		st := p.nodes.status(name)
 		p.reportUnreachablePools(name, st)
 		if st.Cause == eligibility.CutOff {
-			p.condition("no internet "+name, condition.NodeNoInternet, name, name+" is cut off from the internet: other nodes cannot connect to its "+
-				"public address, no client arrives, and DigitalOcean's API does not respond to it").Fix =
+			p.condition("no internet "+name, condition.NodeNoInternet, name,
+				name+" is cut off from the internet: other nodes cannot connect to its "+
+					"public address, no client arrives, and DigitalOcean's API does not respond to it").Fix =
 				"check its public network interface and firewall from DigitalOcean's console"
 			continue
 		}
@@ -74,13 +75,15 @@ func (p *pass) reportClosed(closed []string) {
 	}
 	isOpen := func(name string) bool { return eligibility.IsPublicAddressOpen(p.State, name) }
 	if !slices.ContainsFunc(p.nodes.order, isOpen) {
-		p.condition("probes blocked", condition.NodeProbesBlocked, "", "the nodes cannot connect to each other's public addresses, so it takes up to "+
-			"10s longer to notice one that is cut off from the internet").Fix = "allow the nodes' public addresses on the HTTP port in the firewall"
+		p.condition("probes blocked", condition.NodeProbesBlocked, "",
+			"the nodes cannot connect to each other's public addresses, so it takes up to "+
+				"10s longer to notice one that is cut off from the internet").Fix = "allow the nodes' public addresses on the HTTP port in the firewall"
 		return
 	}
 	for _, name := range closed {
-		p.condition("unreachable "+name, condition.NodeUnreachable, name, fmt.Sprintf("other nodes cannot connect to %s's public address, so clients "+
-			"may not either; it keeps its traffic", name)).Fix = "check its firewall and its load; to move its traffic, run `doproxy node drain " +
+		p.condition("unreachable "+name, condition.NodeUnreachable, name,
+			fmt.Sprintf("other nodes cannot connect to %s's public address, so clients "+
+				"may not either; it keeps its traffic", name)).Fix = "check its firewall and its load; to move its traffic, run `doproxy node drain " +
 			name + "`"
 	}
 }

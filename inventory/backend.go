@@ -57,7 +57,7 @@ type Backend struct {
 	HealthPlaintext bool   `json:"health_plaintext,omitempty" traits:"endpoint deployer public tcp backend stays"`
 
 	// HealthAsClient gives health checks the site's name and scheme. A server stores the default, so nil is read as false.
-	HealthAsClient *bool `json:"health_as_client,omitempty" none:"true with a container" traits:"staged deployer public http backend stays"`
+	HealthAsClient *bool `json:"health_as_client,omitempty" none:"true if created with a container" traits:"staged deployer public http backend stays"`
 
 	// StickyCookie is the name of a cookie by which clients come back to their droplet.
 	StickyCookie string `json:"sticky_cookie,omitempty" none:"none" check:"cookie" like:"SRV" traits:"staged deployer public http frontend stays"`

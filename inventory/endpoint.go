@@ -108,7 +108,7 @@ func KeepEndpoints(st *State, next *Pool, now time.Time) {
 		}
 	}
 	droplets := st.PoolDroplets(former.Name)
-	if !isChanged || !isOfTemplate || len(droplets) > 0 && !HasHealthy(st, former.Name) {
+	if !isChanged || !isOfTemplate || len(droplets) > 0 && !hasHealthy(st, former.Name) {
 		return
 	}
 	for _, e := range next.FormerEndpoints {
@@ -153,8 +153,8 @@ func IsServedAlike(a, b Pools) bool {
 	return true
 }
 
-// HasHealthy reports whether a pool has a droplet that passes its health check.
-func HasHealthy(st *State, pool string) bool {
+// hasHealthy reports whether a pool has a droplet that passes its health check.
+func hasHealthy(st *State, pool string) bool {
 	return slices.ContainsFunc(st.PoolDroplets(pool), func(d *Droplet) bool {
 		return d.Phase == Serving && 2*st.CountDown(d) <= st.Nodes.Len()
 	})

@@ -1,7 +1,7 @@
 package inventory
 
-// Versions up to aa59ee90 store a placeholder for each element of a pool's lists that has exact or match, with a path that no site uses, and
-// the element itself in a member of the pool. Such a record stays until the pool's next write, so every later version must read it.
+// Versions up to aa59ee90 store a placeholder for each element of a pool's lists that has exact or match, with a path that no site uses,
+// and the element itself in a member of the pool. Such a record stays until the pool's next write, so every later version must read it.
 
 // storedMatchers has the narrowed elements of a pool's lists, by the paths of their placeholders.
 type storedMatchers struct {

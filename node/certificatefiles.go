@@ -31,7 +31,8 @@ func incompleteChains(node string, s haproxy.Status) (all []inventory.Condition)
 	for _, f := range reportedFiles(s) {
 		if f.LacksIssuer && len(all) < maxCertificateErrors {
 			all = append(all, inventory.Condition{
-				Key: string(condition.CertificateChainIncomplete) + " " + f.Path, Type: condition.CertificateChainIncomplete, Node: node, Since: timing.Stamp(s.Since),
+				Key: string(condition.CertificateChainIncomplete) + " " + f.Path, Type: condition.CertificateChainIncomplete,
+				Node: node, Since: timing.Stamp(s.Since),
 				Message: fmt.Sprintf("%s on %s lacks the intermediate certificate %q: clients that do not have it reject the connection",
 					f.Path, node, f.Issuer),
 				Fix: "append the issuer's certificate to the file; with certbot, use fullchain.pem instead of cert.pem",

@@ -28,7 +28,8 @@ func Wants(w *inventory.Webhook, e *inventory.Event) bool {
 // Alertmanager, which routes by the form.
 func matchesTypes(w *inventory.Webhook, e *inventory.Event) bool {
 	isMatch := subjectType(e).IsAmong(w.Types)
-	beganAs, became := inventory.EventType(e.Parameters[condition.ParameterBeganAs]), inventory.EventType(e.Parameters[condition.ParameterBecame])
+	beganAs := inventory.EventType(e.Parameters[condition.ParameterBeganAs])
+	became := inventory.EventType(e.Parameters[condition.ParameterBecame])
 	switch {
 	case !isIncident(e):
 		return isMatch

@@ -32,7 +32,8 @@ func (p *pool) report(st *inventory.State, record *inventory.Pool) {
 		add(condition.AutoscalerMissingSample, "no samples from "+late+" for more than "+sampleLife.String()+": scale-in is suspended",
 			"see doproxy status, and the agent's log on that node", map[string]string{"nodes": strings.Join(p.measurement.late, ",")})
 	} else if silent := p.measurement.silent; followsLoad && len(silent) > 0 {
-		add(condition.AutoscalerMissingSample, strings.Join(silent, ", ")+" is unresponsive, and its HAProxy may still be serving: scale-in is suspended",
+		add(condition.AutoscalerMissingSample,
+			strings.Join(silent, ", ")+" is unresponsive, and its HAProxy may still be serving: scale-in is suspended",
 			lostnode.Fix(st, silent[0]), map[string]string{"nodes": strings.Join(silent, ",")})
 	}
 	if failed := p.measurement.failedMetric(); failed != nil {
@@ -40,8 +41,9 @@ func (p *pool) report(st *inventory.State, record *inventory.Pool) {
 			"see autoscaling.metrics of the pool", map[string]string{"metric": failed.Metric})
 	}
 	if since, usual := p.next.Slowness(); !since.IsZero() {
-		add(condition.AutoscalerSlow, fmt.Sprintf("responses take %s instead of %s without an increase in requests: requests in flight are ignored",
-			rounded(p.measurement.responseTime), rounded(usual)), "check the application's dependencies, such as a database",
+		add(condition.AutoscalerSlow,
+			fmt.Sprintf("responses take %s instead of %s without an increase in requests: requests in flight are ignored",
+				rounded(p.measurement.responseTime), rounded(usual)), "check the application's dependencies, such as a database",
 			map[string]string{"response_time": rounded(p.measurement.responseTime).String(), "usual": rounded(usual).String()})
 	}
 	if failing := p.measurement.failing; failing > 0 && hasEnoughCapacity(&p.decision) {

@@ -13,38 +13,38 @@ func (c migrationRig) wantChecks(when, host string, asClient bool) {
 	c.wantDefaults(when, webDefaults{HealthHost: host, ChecksAsClient: asClient, HasAffinity: true, StreamDrain: 30 * time.Second})
 }
 
-// rejectSiteName has the droplets of the pool shop accept only requests for localhost.
-func (c migrationRig) rejectSiteName() {
-	c.check(c.Cloud.SetBehaviour(c.Context(), dosim.Selector{UserData: "shop:v1"}, dosim.Behaviour{AllowedHosts: "localhost"}))
+// rejectSiteName has the droplets of an image accept only requests for localhost.
+func (c migrationRig) rejectSiteName(image string) {
+	c.check(c.Cloud.SetBehaviour(c.Context(), dosim.Selector{UserData: image}, dosim.Behaviour{AllowedHosts: "localhost"}))
 }
 
-func TestStagedChangeConvertsHealthCheck(t *testing.T) {
+func TestUnchangedFileKeepsHealthCheck(t *testing.T) {
 	runMigrations(t, 3, func(c migrationRig) {
 		file := c.file("v1", "desired: 2")
 		c.createOldPool(file)
-		c.wantSameDroplets(func() {
-			c.expect(0, "apply --at-once -f "+file, "shop: unchanged")
-			c.wantChecks("without a trial", "", false)
+		c.rejectSiteName("shop:v1")
+		c.wantSameDroplets(func() { c.expect(0, "apply -f "+file, "shop: unchanged") })
+		c.wantChecks("after an apply", "", false)
+	})
+}
 
-			c.expect(0, "apply -f "+file, "backend.health_as_client: false → true")
-		})
-		c.wantChecks("after a trial", "shop.test", true)
+func TestImageThatRejectsSiteNameLeavesOldDropletsServing(t *testing.T) {
+	runMigrations(t, 3, func(c migrationRig) {
+		file := c.file("v1", "desired: 2")
+		c.createOldPool(file)
+		c.rejectSiteName("shop:v1")
+		c.rejectSiteName("shop:v2")
+
+		c.expect(4, "deploy shop shop:v2", "set backend.health_host")
+		c.AwaitServing("shop", 2)
+
+		c.expect(0, "rollback shop")
+		c.wantChecks("after the rollback", "", false)
 		c.expect(0, "apply -f "+file, "shop: unchanged")
 	})
 }
 
-func TestStagedChangeRevertsHealthCheckThatFails(t *testing.T) {
-	runMigrations(t, 3, func(c migrationRig) {
-		file := c.file("v1", "desired: 2")
-		c.createOldPool(file)
-		c.rejectSiteName()
-		c.wantSameDroplets(func() { c.expect(4, "apply -f "+file, "its trial failed") })
-		c.wantChecks("after the trial", "", false)
-		c.AwaitServing("shop", 2)
-	})
-}
-
-func TestRolloutConvertsHealthHostOnSingleNode(t *testing.T) {
+func TestNewImageIsCheckedWithSiteName(t *testing.T) {
 	runMigrations(t, 1, func(c migrationRig) {
 		file := c.siteFile("")
 		c.createOldPool(file)

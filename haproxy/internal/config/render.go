@@ -90,8 +90,8 @@ func RenderValid(tmpl *template.Template, cfg *Config) ([]byte, error) {
 }
 
 // abortsOnClose reports whether a backend ends the requests whose client has left.
-func (cfg *Config) abortsOnClose(b *Backend) bool {
-	return b.TCPPort == 0 && *cmp.Or(b.Options.AbortOnClose, &cfg.AbortsOnClose)
+func (c *Config) abortsOnClose(b *Backend) bool {
+	return b.TCPPort == 0 && *cmp.Or(b.Options.AbortOnClose, &c.AbortsOnClose)
 }
 
 // newView returns what a template sees of a configuration.

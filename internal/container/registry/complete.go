@@ -35,8 +35,8 @@ type Change struct {
 	Region string          // the default for a new pool
 	// SiteNames are the HTTPS names that no other pool has.
 	SiteNames []string
-	// IsStaged means that one load balancer tries a change of the backend on serving droplets, and IsGuarded that a rollout is judged.
-	IsStaged, IsGuarded bool
+	// IsGuarded means that a rollout is rolled back if it fails.
+	IsGuarded bool
 	// Source is the container that a linked pool takes its release from. Nil keeps the stored release.
 	Source *inventory.Container
 	// Lookup gets a container with a decrypted password.

@@ -15,14 +15,12 @@ func (ch Change) chooseDefaults(spec *inventory.PoolSpec) {
 	}
 
 	b, policy := &spec.Backend, &spec.Policy
-	if !ch.isNew() {
+	if ch.isNew() {
+		b.HealthAsClient = cmp.Or(b.HealthAsClient, new(true))
+	} else {
 		b.HealthAsClient = cmp.Or(b.HealthAsClient, ch.Stored.Backend.HealthAsClient)
 		b.GenerationAffinity = cmp.Or(b.GenerationAffinity, ch.Stored.Backend.GenerationAffinity)
 		policy.StreamDrainDeadline = cmp.Or(policy.StreamDrainDeadline, ch.Stored.Policy.StreamDrainDeadline)
-	}
-	// An application may fail the other check on every droplet, so a pool that exists gets it only in a trial.
-	if ch.isNew() || ch.IsStaged && ch.isApplyOrDeploy() {
-		b.HealthAsClient = cmp.Or(b.HealthAsClient, new(true))
 	}
 
 	if b.HealthHost == "" && b.TLS == nil {
@@ -30,18 +28,16 @@ func (ch Change) chooseDefaults(spec *inventory.PoolSpec) {
 	}
 }
 
-// nameHealthCheckOfRelease gives a new image's health check the site's name, if no staged change can convert the pool. The name belongs
-// to the release, so old droplets keep their check and a rollback restores it. The scheme would reach them too, and therefore stays.
+// nameHealthCheckOfRelease gives a new image's health check the site's name. The name belongs to the release, so old droplets keep
+// their check and a rollback restores it. The scheme stays: it would reach them too, and could mark them all down.
 func (ch Change) nameHealthCheckOfRelease(spec *inventory.PoolSpec) {
 	b := &spec.Backend
 	checksLocalhost := b.HealthAsClient == nil && b.HealthHost == "" && b.TLS == nil
-	isJudged := ch.IsGuarded && ch.isApplyOrDeploy()
+	isJudged := ch.IsGuarded && (ch.Mode == Apply || ch.Mode == Deploy)
 	if spec.IsWebContainer() && checksLocalhost && isJudged {
 		b.HealthHost = cmp.Or(ch.healthNames(b)...)
 	}
 }
-
-func (ch Change) isApplyOrDeploy() bool { return ch.Mode == Apply || ch.Mode == Deploy }
 
 // isNew reports whether the pool has no settings yet. That includes one that was rebuilt from its droplets' tags.
 func (ch Change) isNew() bool { return ch.Stored == nil || ch.Stored.AwaitsSpec() }

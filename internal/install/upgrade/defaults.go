@@ -36,13 +36,13 @@ var changedDefaults = []changedDefault{
 	{
 		key:         "ingress.https.ciphers",
 		effect:      "clients need TLS 1.2 or later, with forward secrecy and an AEAD cipher",
-		wayOut:      "to keep serving very old clients, set it to compatible",
+		wayOut:      "to keep serving very old clients, set it to compatible in the file with your other ingress settings",
 		affectsNode: servesDefaultCiphers,
 	},
 	{
 		key:    "backend.abort_on_close",
 		effect: "a request ends when its client closes the connection",
-		wayOut: "for clients that half-close their connections, set it to false",
+		wayOut: "for clients that half-close their connections, set it to false in the pool's file",
 		affectsPool: func(st *inventory.State, p *inventory.Pool) bool {
 			takesHTTP := !p.Worker && p.Backend.TCPPort == 0
 			return takesHTTP && !st.Meta.AbortsOnClose && p.Backend.AbortOnClose == nil
@@ -59,7 +59,8 @@ var changedDefaults = []changedDefault{
 	{
 		key:    "template.container",
 		effect: "containers on new droplets get a memory limit, an init process, their own host name and their image's stop signal",
-		wayOut: "deploy before you upgrade, so that a rollout tests that. To opt out, set `memory: none`, `init: false` or stop_signal",
+		wayOut: "deploy a new image before you upgrade, so that a rollout tests that. " +
+			"To opt out, set `memory: none`, `init: false` or stop_signal, which replaces the droplets",
 		affectsPool: func(_ *inventory.State, p *inventory.Pool) bool {
 			return p.Template.Container != nil && p.Template.Container.RuntimeVersion == 0
 		},
@@ -82,10 +83,11 @@ var changedDefaults = []changedDefault{
 	},
 	{
 		key:    "backend.health_as_client",
-		effect: "the next apply or deploy gives health checks the site's name and scheme, and is rolled back if they fail",
-		wayOut: "to keep today's health check, set it to false",
+		effect: "the next image is checked with the site's name instead of localhost, and its deploy fails if it rejects that",
+		wayOut: "to keep localhost, set it to false. To send the site's scheme too, set it to true",
 		affectsPool: func(_ *inventory.State, p *inventory.Pool) bool {
-			return p.IsWebContainer() && p.Backend.HealthAsClient == nil
+			checksLocalhost := p.Backend.HealthHost == "" && p.Backend.TLS == nil
+			return p.IsWebContainer() && p.Backend.HealthAsClient == nil && checksLocalhost
 		},
 	},
 	{

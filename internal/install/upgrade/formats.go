@@ -21,9 +21,10 @@ type Formats struct {
 }
 
 var (
-	errEarlierInstalled = errors.New("it has a build of doproxy from before aa59ee90, which this version cannot run beside: " + inventory.EarlierBuildFix)
-	errEarlierRelease   = errors.New("the release is a build from before aa59ee90, which cannot run beside later versions: pass aa59ee90 or a " +
-		"newer release, and see `doproxy help docs/upgrading.md#earlier-builds`")
+	errEarlierInstalled = errors.New("it has a build of doproxy from before aa59ee90, which this version cannot run beside: " +
+		inventory.EarlierBuildFix)
+	errEarlierRelease = errors.New("the release is a build from before aa59ee90, which cannot run beside later versions: " +
+		"pass aa59ee90 or a newer release, and see `doproxy help docs/upgrading.md#earlier-builds`")
 )
 
 // CurrentFormats returns those of this binary. TestRaftLogFormat fails when RaftLog must be raised.

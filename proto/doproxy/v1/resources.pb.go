@@ -2117,9 +2117,9 @@ type Backend struct {
 	// Values: 1 to 1000000, or 0 for no limit. Default: no limit.
 	MaxBodyMib int32 `protobuf:"varint,74,opt,name=max_body_mib,json=maxBodyMib,proto3" json:"max_body_mib,omitempty"`
 	// Health checks send X-Forwarded-Proto: https if the site has HTTPS, and a container pool without
-	// hosts checks the site's name. A container pool keeps its value if it is omitted. One that has no
-	// value gets true only from an apply or deploy that one of several load balancers tries first.
-	// Default: true with a container.
+	// hosts checks the site's name. A container pool keeps its value if it is omitted. Without a value,
+	// its next image is checked with the site's name, but not with its scheme.
+	// Default: true if created with a container.
 	HealthAsClient *bool `protobuf:"varint,75,opt,name=health_as_client,json=healthAsClient,proto3,oneof" json:"health_as_client,omitempty"`
 	// Keep a page and its assets on one release, with a cookie that is set only during a deploy. A
 	// container pool keeps its value if it is omitted.

@@ -44,6 +44,8 @@ type PoolRequest struct {
 	OrSame bool
 	// AwaitsServingOnly affects only the steps of the operation.
 	AwaitsServingOnly bool
+	// AtOnce applies a backend change to all nodes without staging it.
+	AtOnce bool
 	// Result is set by PlanPool.
 	Result releaser.Result
 

@@ -50,7 +50,7 @@ func (r *Releaser) completeContainer(ctx context.Context, st *inventory.State, p
 	}
 	w.Spec, err = registry.Change{
 		Mode: w.imageMode(), Stored: p, Source: source, Region: commonRegion(st), SiteNames: w.siteNames(st),
-		IsStaged: w.isStaged(st), IsGuarded: w.isGuarded(),
+		IsGuarded: w.isGuarded(),
 		Decrypt: func(text string) (string, error) {
 			plain, err := r.Secrets.Decrypt(ctx, st, w.Spec.Name, secrets.RegistryPassword, text)
 			return plain, undecryptable(w.Prefix, secrets.RegistryPassword, err)
@@ -81,14 +81,6 @@ func (r *Releaser) completeContainer(ctx context.Context, st *inventory.State, p
 // isGuarded reports whether a rollout that the request starts is rolled back if it fails.
 func (w *Request) isGuarded() bool {
 	return !w.SkipsGuard && w.Spec.RolloutWithDefaults().Guard != inventory.ActionNone
-}
-
-// isStaged reports whether one of several nodes would try a change of the pool's health check, on droplets that pass the current one.
-func (w *Request) isStaged(st *inventory.State) bool {
-	if w.AtOnce || !w.isGuarded() {
-		return false
-	}
-	return st.Nodes.Len() > 1 && inventory.HasHealthy(st, w.Spec.Name)
 }
 
 // commonRegion returns the load balancers' region, or "" if it is unknown or they are in several.

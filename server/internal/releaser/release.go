@@ -41,8 +41,6 @@ type Request struct {
 	// IsFile means that Spec may be older than the pool's last deploy.
 	IsFile     bool
 	SkipsGuard bool
-	// AtOnce applies a backend change to all nodes without staging it.
-	AtOnce bool
 	// UnsetSecrets are removed from the container. With ReplacesSecrets, so are all that Spec omits.
 	UnsetSecrets    []string
 	ReplacesSecrets bool
