@@ -10,12 +10,19 @@ import (
 	"github.com/doproxy/doproxy/internal/testutil/testcert"
 )
 
-// oldBackup has a pool from before rollout.max_error_rate, which the release restores without that key.
+// oldBackup has a container pool from before rollout.max_error_rate, which the release restores without that key.
 const oldBackup = `backup: {cluster: doproxy, uid: 01JUID, time: "2026-03-01T12:00:00Z"}
 pools:
   - name: old
     desired: 0
-    template: {region: nyc3, size: s-1vcpu-1gb, image: ubuntu-24-04-x64}
+    template:
+      region: nyc3
+      size: s-1vcpu-1gb
+      image: debian-13-x64
+      container:
+        image: 127.0.0.1:1/old:v1
+        digest: sha256:52967601c4422f0572f011c2a9ce43fc5b026c63897c61e1b35ae13ea3b3d1d6
+        port: 8080
     backend: {hosts: [old.example.com]}
 `
 
