@@ -91,7 +91,7 @@ func TestWorkerTakesNoRolloutKeys(t *testing.T) {
 		s.expect(2, s.applying(jobs("min: 1, rollout: {max_error_rate: 5%}")), "rollout.max_error_rate", "worker")
 
 		// It inherits none from its source, and shares that pool's verdict.
-		s.wantRolloutKeys("jobs", "[]", 0.6)
+		s.wantRolloutKeys("jobs", "[]", 0.25)
 		s.script("shop", "v2", failsAll)
 		s.expect(5, "deploy shop shop:v2", "/orders: status 500")
 		time.Sleep(time.Minute)
