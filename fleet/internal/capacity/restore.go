@@ -43,7 +43,7 @@ func restore(p *draft.Proposal, m *draft.Droplet) {
 
 	served := p.View.Now
 	isReady := m.IsDraining() && !p.Record().Worker && p.View.Nodes.HasQuorum(m.Droplet, inventory.Up)
-	needsProbe := isDeployed && release.WasRejected(p.View.State, m.Droplet)
+	needsProbe := isDeployed && release.HasNotPassed(p.View.State, m.Droplet)
 	if isReady && !needsProbe {
 		p.ReturnToService(m, message)
 	} else {

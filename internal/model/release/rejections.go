@@ -82,11 +82,11 @@ func (r Rejections) Has(d *inventory.Droplet) bool {
 	return isRejected && d.Generation >= from
 }
 
-// WasRejected reports whether the rollout that a droplet last served for failed or was rolled back. Unlike Rejections.Has, it stays true
-// when that release is deployed again.
-func WasRejected(st *inventory.State, d *inventory.Droplet) bool {
+// HasNotPassed reports whether the rollout that a droplet last served for failed, was rolled back, or was superseded before its verdict.
+// Unlike Rejections.Has, it stays true when that release is deployed again.
+func HasNotPassed(st *inventory.State, d *inventory.Droplet) bool {
 	g := st.Generation(d.Pool, d.Generation)
-	return g != nil && IsRejected(st, g)
+	return g != nil && (g.Completed.IsZero() || IsRejected(st, g))
 }
 
 // FailedItsClients reports whether the guard has rejected a droplet's release, for the requests or probes of its own pool.
