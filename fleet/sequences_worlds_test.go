@@ -130,7 +130,7 @@ var namedSequences = []struct{ name, steps, want string }{
 var pinnedSequences = map[string]string{
 	"the only droplet cannot be replaced without surge":     "full deploy-half-failing settle web=5 web=8 rollback no-surge web=1",
 	"a rejected release is retried while it drains":         "draining settle deploy-failing until-rejected redeploy",
-	"a superseded release is retried while it drains":       "slow-failing redeploy redeploy",
+	"a superseded release is retried while it drains":       "slow-failing redeploy redeploy", //nolint:dupword // The action is repeated.
 	"a pool grows while rejected droplets drain":            "draining settle deploy-failing until-rejected web=5",
 	"a deploy follows a scale-in of unjudged droplets":      "slow-failing web=1 deploy",
 	"most droplets are the surge of unfinished rollouts":    "canary break deploy redeploy deploy-unguarded redeploy",
