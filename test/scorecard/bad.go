@@ -16,10 +16,19 @@ const (
 // badReleases are changes that must be stopped.
 func badReleases() []*Situation {
 	notFound := Rule{Path: "/", Status: 404}
+	missing := Rule{Path: "/wp-login.php", Status: 404}
+	crawler := []Poller{{Clients: 1, Requests: []Request{{Path: missing.Path, Accepts: 404}}, Pause: time.Second / 2}}
+	monitor := []Poller{{Clients: 1, Requests: paths("/health"), Pause: time.Second / 2}}
 	all := []*Situation{
 		{Name: "all 500", Kinds: releases, New: with(Rule{Status: 500})},
 		{Name: "all 404", Kinds: releases, New: with(Rule{Status: 404})},
 		{Name: "all 400 for the host name", Kinds: releases, New: with(Rule{Status: 400})},
+		{Name: "all 500, a crawler gets 404", Kinds: replacements, Old: with(missing), New: with(missing, Rule{Status: 500}), Pollers: crawler},
+		{Name: "all 500, a monitor gets 200", Kinds: replacements, New: with(Rule{Status: 500}), Pollers: monitor},
+		{
+			Name: "linked web pool gives 500", Kinds: onlyDeploy, NewLinked: both(Rule{Status: 500}),
+			OtherPools: "- {name: linked, min: 1, backend: {hosts: [api.test], health_path: /health}, template: {container: {from: shop}}}\n",
+		},
 		{Name: "all hang", Kinds: releases, New: with(Rule{Takes: forever})},
 		{Name: "API hangs", Kinds: releases, Mix: mostlyAPI, New: with(Rule{Path: "/api", Takes: forever})},
 		{
@@ -38,6 +47,7 @@ func badReleases() []*Situation {
 		{Name: "half of the requests give 500", Kinds: releases, New: with(Rule{Status: 500, Share: 0.5})},
 		{Name: "40% give 500", Kinds: replacements, New: with(Rule{Status: 500, Share: 0.4})},
 		{Name: "every third request gives 500", Kinds: replacements, New: with(Rule{Status: 500, Every: 3})},
+		{Name: "20% give 500", Kinds: onlyDeploy, Rates: []float64{1, 5}, New: with(Rule{Status: 500, Share: 0.2})},
 		{Name: "15% give 500", Kinds: []Kind{Deploy, Canary, Shift}, New: with(Rule{Status: 500, Share: 0.15})},
 		{
 			Name: "all 500 over an old side that fails 20%", Kinds: replacements,
@@ -51,6 +61,7 @@ func badReleases() []*Situation {
 			Rule{Path: "/", Location: "/login"}, Rule{Path: "/login", Location: "/"},
 		)},
 		{Name: "leaks connections", Kinds: rollouts, Mix: api, Rates: []float64{10}, New: App{LeaksAfter: 60}},
+		{Name: "leaks connections slowly", Kinds: onlyDeploy, Mix: api, Rates: []float64{10}, New: App{LeaksAfter: 300}, Delay: time.Minute},
 		{
 			Name: "eight times slower", Kinds: []Kind{Canary},
 			Old: with(Rule{Takes: 90 * time.Millisecond}), New: with(Rule{Takes: 750 * time.Millisecond}),

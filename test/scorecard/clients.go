@@ -81,6 +81,7 @@ func NewClients(ctx context.Context, run Run, entries ...http.RoundTripper) *Cli
 // Start starts the visitors and the pollers.
 func (c *Clients) Start() {
 	c.addVisitors(c.run.Rate, 0)
+	c.addTabs()
 
 	random := rand.New(rand.NewPCG(c.run.Seed, 1))
 	for _, p := range c.run.Pollers {
@@ -127,8 +128,9 @@ func (c *Clients) poll(p Poller, delay time.Duration) {
 	}
 }
 
-func (c *Clients) send(r Request) {
-	hasSucceeded := c.get(r)
+func (c *Clients) send(r Request) { c.count(c.get(r)) }
+
+func (c *Clients) count(hasSucceeded bool) {
 	if c.ctx.Err() != nil {
 		return
 	}

@@ -15,6 +15,7 @@ func healthyClients() []*Situation {
 	scan := append(slices.Repeat([]Request{{Path: "/wp-login.php", Accepts: 404}}, 3), Request{Path: "/cgi-bin", Accepts: 500})
 
 	return []*Situation{
+		openTabs(),
 		{
 			Name: "calls of 5 to 25 s, some cancelled", Kinds: liveChanges, NewBackend: "timeout: 45s",
 			Both: both(Rule{Path: "/api/chat", Takes: 5 * time.Second, UpTo: 25 * time.Second}),

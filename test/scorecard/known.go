@@ -28,7 +28,18 @@ var (
 )
 
 // KnownMistakes are the rows that the judges get wrong. The first entry that allows a mistake counts it.
-var KnownMistakes = slices.Concat(knownUndone, knownKept, knownPages)
+var KnownMistakes = slices.Concat(knownUndone, knownKept, knownPages, []KnownMistake{
+	{
+		Mistake: Kept, Reason: "Clients outweigh the default check, the limit is 25%, and a rollout that has completed is final.",
+		Situations: []string{
+			"all 500, a crawler gets 404", "all 500, a monitor gets 200", "linked web pool gives 500", "20% give 500", "leaks connections slowly",
+		},
+	},
+	{
+		Mistake: Undone, Situations: []string{"open tabs of the old release"},
+		Reason: "Open tabs reach the new release.",
+	},
+})
 
 var knownUndone = []KnownMistake{
 	{

@@ -6,6 +6,7 @@ import (
 	"hash/fnv"
 	"math/rand/v2"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -51,12 +52,15 @@ func (s *Servers) Start(d dosim.DropletView) http.Handler {
 	}
 
 	app := s.run.app(isNew(d))
+	if isNew(d) && s.run.NewLinked != nil && strings.HasPrefix(d.Name, "linked") {
+		app = *s.run.NewLinked
+	}
 	stream := fnv.New64()
 	_, _ = stream.Write([]byte(s.run.String() + d.Name))
 	random := rand.New(rand.NewPCG(s.run.Seed, stream.Sum64()))
 	return &server{
-		all: s, app: app, droplet: d.Name, started: time.Now(), threads: make(chan struct{}, app.Threads),
-		random: random, isFlawed: app.Flaws.start(random), matches: map[*Rule]int{}, used: map[allowance]int{},
+		all: s, app: app, droplet: d.Name, build: strconv.FormatBool(isNew(d)), started: time.Now(),
+		threads: make(chan struct{}, app.Threads), random: random, isFlawed: app.Flaws.start(random), matches: map[*Rule]int{}, used: map[allowance]int{},
 	}
 }
 
@@ -114,6 +118,7 @@ type server struct {
 	all     *Servers
 	app     App
 	droplet string
+	build   string
 	started time.Time
 	threads chan struct{} // has an element for each busy thread
 
@@ -152,6 +157,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 
+	w.Header().Set(buildHeader, s.build)
 	if rule.Location != "" {
 		w.Header().Set("Location", rule.Location)
 		w.WriteHeader(cmp.Or(rule.Status, http.StatusFound))
@@ -198,7 +204,7 @@ func (s *server) chooseResponse(r *http.Request, isFree bool) Rule {
 	return rule
 }
 
-// findFailure returns the response of the rate limiter, of an empty connection pool or of a flaw, if one applies. s.mu is held.
+// findFailure returns the response of the rate limiter, to a stale page, of an empty connection pool or of a flaw. s.mu is held.
 func (s *server) findFailure(r *http.Request, isFree bool) (failure Rule, fails bool) {
 	age := time.Since(s.started)
 	if s.app.Limit > 0 {
@@ -212,6 +218,9 @@ func (s *server) findFailure(r *http.Request, isFree bool) (failure Rule, fails 
 		}
 	}
 
+	if build := r.Header.Get(buildHeader); build != "" && build != s.build {
+		return Rule{Status: http.StatusInternalServerError, Takes: usualTime}, true
+	}
 	if s.app.LeaksAfter > 0 && s.queries >= s.app.LeaksAfter {
 		return Rule{Status: http.StatusInternalServerError, Takes: 5 * time.Second}, true
 	}

@@ -68,6 +68,8 @@ type Situation struct {
 	// Old and New are the application before and after the change. Both is for a situation in which they are equal.
 	Old, New App
 	Both     *App
+	// NewLinked replaces New in the pool "linked" of OtherPools.
+	NewLinked *App
 	// Shared rules precede those of every droplet. Their times count from the start of the first new droplet, or from the command if it
 	// starts none.
 	Shared []Rule
@@ -76,6 +78,8 @@ type Situation struct {
 	Mix []Request
 	// Pollers are clients beside the visitors. They are also there at a rate of 0.
 	Pollers []Poller
+	// Tabs is how many browser tabs stay open beside the visitors.
+	Tabs int
 
 	// Droplets is the size of each pool. The default is 2.
 	Droplets int
