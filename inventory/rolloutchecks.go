@@ -107,17 +107,14 @@ func (s *PoolSpec) maxErrorRateText() string {
 	return s.Rollout.MaxErrorRate
 }
 
-// WithMaxErrorRate fills in the rollout.max_error_rate that a specification omits with that of the stored pool. A new or rebuilt pool
-// stores the default, because the previous release reads a missing value as 60%.
+// WithMaxErrorRate fills in the rollout.max_error_rate that a specification omits with that of the stored pool. The default is never
+// stored, so that a pool follows it when it changes.
 func (s *State) WithMaxErrorRate(spec PoolSpec) PoolSpec {
 	stored := s.Pools.Get(spec.Name)
-	if stored != nil {
-		spec = spec.orErrorRate(stored.maxErrorRateText())
+	if stored == nil {
+		return spec
 	}
-	if stored == nil || stored.AwaitsSpec() {
-		return spec.WithDefaultErrorRate()
-	}
-	return spec
+	return spec.orErrorRate(stored.maxErrorRateText())
 }
 
 // WithDefaultErrorRate returns the specification with the default of rollout.max_error_rate written out.

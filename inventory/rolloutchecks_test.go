@@ -71,6 +71,7 @@ func TestRolloutKeysWithoutEffect(t *testing.T) {
 func TestWithMaxErrorRate(t *testing.T) {
 	withRate := func(rate string) PoolSpec { return PoolSpec{Name: "web", Rollout: &RolloutPolicy{MaxErrorRate: rate}} }
 	omitted := PoolSpec{Name: "web"}
+	byDefault := new(Pool).MaxErrorRate()
 	for name, test := range map[string]struct {
 		stored *Pool
 		spec   PoolSpec
@@ -78,13 +79,14 @@ func TestWithMaxErrorRate(t *testing.T) {
 
 		wantStored string
 	}{
-		"a new pool":              {spec: omitted, want: 0.25, wantStored: "25%"},
+		"a new pool":              {spec: omitted, want: byDefault},
 		"a new pool with its own": {spec: withRate("2.5%"), want: 0.025, wantStored: "2.5%"},
-		"an older pool":           {stored: &Pool{PoolSpec: omitted}, spec: omitted, want: 0.25},
-		"a stored rate":           {stored: &Pool{PoolSpec: withRate("10%")}, spec: withRate(""), want: 0.1, wantStored: "10%"},
+		"an older pool":           {stored: &Pool{PoolSpec: omitted}, spec: omitted, want: byDefault},
+		"a stored rate":           {stored: &Pool{PoolSpec: withRate("7.5%")}, spec: withRate(""), want: 0.075, wantStored: "7.5%"},
+		"the default, written":    {spec: withRate(defaultErrorRate), want: byDefault, wantStored: defaultErrorRate},
 		"another rate":            {stored: &Pool{PoolSpec: withRate("10%")}, spec: withRate("50%"), want: 0.5, wantStored: "50%"},
-		"a rebuilt pool":          {stored: &Pool{PoolSpec: omitted, Stopped: time.Unix(1, 0)}, spec: omitted, want: 0.25, wantStored: "25%"},
-		"a worker":                {spec: PoolSpec{Name: "web", Worker: true}, want: 0.25},
+		"a rebuilt pool":          {stored: &Pool{PoolSpec: omitted, Stopped: time.Unix(1, 0)}, spec: omitted, want: byDefault},
+		"a worker":                {spec: PoolSpec{Name: "web", Worker: true}, want: byDefault},
 	} {
 		st := NewState()
 		if test.stored != nil {

@@ -132,7 +132,7 @@ func (b *bootstrap) isNewPool(state *inventory.State, name string) bool {
 // createPool creates a pool that never was: not one whose deletion left its
 // ordinal behind, nor one in a store that has lost its meta record.
 func (b *bootstrap) createPool(ctx context.Context, state *inventory.State, p config.Pool, meta inventory.Revision) error {
-	pool := &inventory.Pool{PoolSpec: state.WithMaxErrorRate(p.PoolSpec), Desired: p.Desired, Created: timing.Stamp(b.now())}
+	pool := &inventory.Pool{PoolSpec: p.PoolSpec, Desired: p.Desired, Created: timing.Stamp(b.now())}
 	if p.Name == config.OldPool && len(b.cfg.Inventory) > 0 {
 		if err := b.importDroplets(ctx, pool); err != nil {
 			return err

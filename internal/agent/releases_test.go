@@ -20,9 +20,7 @@ const formerImage, nextImage = "debian-12-x64", "ubuntu-24-04-x64"
 func applyEdited(t *testing.T, c *agenttest.Cluster, replacements ...string) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "pools.yml")
-	const defaultRollout = "    rollout:\n      max_error_rate: \"25%\"\n" // the pool keeps it, and a replacement may add its own section
-	spec := strings.Replace(c.Doproxy("pools", "get", "web", "-o", "yaml"), defaultRollout, "", 1)
-	spec = strings.NewReplacer(replacements...).Replace(spec)
+	spec := strings.NewReplacer(replacements...).Replace(c.Doproxy("pools", "get", "web", "-o", "yaml"))
 	if err := os.WriteFile(file, []byte(spec), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -18,8 +18,7 @@ import (
 // editWeb applies pool web with more keys at the top level, and in its backend.
 func (c *cluster) editWeb(keys, backendKeys string) {
 	c.t.Helper()
-	const defaultRollout = "    rollout:\n      max_error_rate: \"25%\"\n" // the pool keeps it, and keys may have their own section
-	spec := strings.Replace(c.ok(0, "pools", "get", "web", "-o", "yaml"), defaultRollout, "", 1)
+	spec := c.ok(0, "pools", "get", "web", "-o", "yaml")
 	spec = regexp.MustCompile(`(?m)^( *)backend:\n( *)`).ReplaceAllString(spec, "${1}"+keys+"\n${0}"+backendKeys+"\n${2}")
 	file := filepath.Join(c.dir, "web.yml")
 	if err := os.WriteFile(file, []byte(spec), 0o600); err != nil {

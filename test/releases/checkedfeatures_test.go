@@ -9,10 +9,13 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
+	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/test/agenttest"
 )
 
 const checksAndLimit = "min: 2, rollout: {checks: [{path: /orders}], max_error_rate: 5%}"
+
+var defaultErrorRate = new(inventory.Pool).MaxErrorRate()
 
 // failsSome is above the limit of checksAndLimit, and below the default. Its home page always works.
 var failsSome = dosim.Behaviour{ErrorRate: 0.15, HealthPath: "/"}
@@ -55,7 +58,7 @@ func TestRestoredPoolKeepsItsRolloutKeys(t *testing.T) {
 		rate   float64
 	}{
 		"with a rate": {backup, 0.05},
-		"without one": {strings.ReplaceAll(backup, "max_error_rate:", "# max_error_rate:"), 0.25},
+		"without one": {strings.ReplaceAll(backup, "max_error_rate:", "# max_error_rate:"), defaultErrorRate},
 	} {
 		t.Run(name, func(t *testing.T) {
 			runEmpty(t, 1, works, func(s site) {
@@ -91,7 +94,7 @@ func TestWorkerTakesNoRolloutKeys(t *testing.T) {
 		s.expect(2, s.applying(jobs("min: 1, rollout: {max_error_rate: 5%}")), "rollout.max_error_rate", "worker")
 
 		// It inherits none from its source, and shares that pool's verdict.
-		s.wantRolloutKeys("jobs", "[]", 0.25)
+		s.wantRolloutKeys("jobs", "[]", defaultErrorRate)
 		s.script("shop", "v2", failsAll)
 		s.expect(5, "deploy shop shop:v2", "/orders: status 500")
 		time.Sleep(time.Minute)
