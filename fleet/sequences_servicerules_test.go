@@ -138,6 +138,8 @@ func (s *site) saysWhatItAwaits(p *inventory.Pool) bool {
 		return s.crashes(p.Name, s.stable(p.Name))
 	case state == release.Held, release.AwaitsSource(s.st, p):
 		return s.saysWhatItAwaits(s.pool("web"))
+	case state == release.Progressing && release.AwaitedLinkedPool(s.st, p, s.rollout(p.Name)) != nil:
+		return s.saysWhatItAwaits(s.pool("jobs"))
 	}
 
 	lacksRoom := s.isAccountFull()

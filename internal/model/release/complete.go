@@ -14,9 +14,10 @@ import (
 // listedNames is how many droplets a message names.
 const listedNames = 3
 
-// completeIfDone ends the rollout once the judge has decided, no old droplet is left, and enough new ones are available.
+// completeIfDone ends the rollout once the judge has decided, also in the linked pools, no old droplet is left, and enough new ones are
+// available.
 func (m *machine) completeIfDone(decision Decision) {
-	isUndecided := decision.Verdict == Pending || m.hasOpenCrash()
+	isUndecided := decision.Verdict == Pending || m.hasOpenCrash() || AwaitedLinkedPool(m.State, m.Pool, m.Rollout) != nil
 	if !isUndecided && m.isReplaced() {
 		m.complete(decision)
 	}

@@ -100,15 +100,15 @@ func (m *machine) unhealthyAfter() time.Duration {
 	return time.Duration(m.Pool.Healing.WithDefaults().UnhealthyAfter)
 }
 
-// DeadlineStart returns when the deadlines of a pool's rollout began. They are suspended while it waits for its release command, for its
-// source or for the end of an outage, and restart afterwards.
+// DeadlineStart returns when the deadlines of a pool's rollout began. They are suspended while it waits for its release command, for another
+// pool of its group or for the end of an outage, and restart afterwards.
 func DeadlineStart(st *inventory.State, p *inventory.Pool, r *inventory.Rollout) (since time.Time, isWaiting bool) {
 	released, isReleasing := p.ReleaseProgressed()
 	since = timing.Later(r.Since, released)
 	if source := st.Rollouts.Get(p.Template.Source()); source != nil {
 		since = timing.Later(since, source.Proven)
 	}
-	if isReleasing || IsInOutage(r) {
+	if isReleasing || IsInOutage(r) || AwaitedLinkedPool(st, p, r) != nil {
 		return since, true
 	}
 	return since, r.Phase == inventory.RolloutProgressing && AwaitsSource(st, p)

@@ -15,8 +15,9 @@ import (
 //  1. A linked pool takes the release, and is Held until the source's release command has succeeded, a droplet of the source has
 //     passed its health check, and its canary has passed. Its new droplets boot meanwhile, once the source has one.
 //  2. They start. Its old droplets stay until the source has served the release.
-//  3. If the release is bad in any pool, the source rolls back, and the others follow that too. An outage rolls back no pool,
-//     and once the source has completed, a linked pool fails alone.
+//  3. The source replaces its droplets as usual, and completes only once each linked pool that can start has its verdict.
+//  4. If the release is bad in any pool until then, the source rolls back, and the others follow that too. No pool is rolled back for an
+//     outage, or for a linked pool if clients would fare worse.
 
 // Follow returns a pool's next step toward one release in its group. The writes are empty if none is due.
 func Follow(st *inventory.State, p *inventory.Pool, now time.Time) Writes {

@@ -2,7 +2,9 @@ package release
 
 import (
 	"fmt"
+	"slices"
 
+	"github.com/doproxy/doproxy/internal/model/judge"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -19,12 +21,27 @@ func GroupFailure(st *inventory.State, source *inventory.Pool) (target, failed *
 	if failed = blamedGeneration(st, source); failed != nil {
 		return target, failed
 	}
+	if wouldRollbackHarm(st, source) {
+		return nil, nil
+	}
 	for _, p := range Linked(st, source.Name) {
 		if failed = blamedGeneration(st, p); failed != nil && isRepairedBy(st, p, source, target) {
 			return target, failed
 		}
 	}
 	return nil, nil
+}
+
+// wouldRollbackHarm reports whether clients would fare worse with a group's previous release, as when a migration has broken it.
+func wouldRollbackHarm(st *inventory.State, source *inventory.Pool) bool {
+	if CurrentRollout(st, source).IsStableBroken {
+		return true
+	}
+	return slices.ContainsFunc(append(Linked(st, source.Name), source), func(p *inventory.Pool) bool {
+		r := CurrentRollout(st, p)
+		servesRelease := !IsBehind(p, st.Pools.Get(p.Template.Source())) && HasNewServed(st, r) && StateOf(st, p) != Failed
+		return servesRelease && judge.IsWorse(float64(r.Errors.OldPercent)/allFail, r.Errors.NewPercent)
+	})
 }
 
 func mayRollBackGroup(st *inventory.State, source *inventory.Pool) bool {
@@ -79,13 +96,10 @@ func blamedGeneration(st *inventory.State, p *inventory.Pool) *inventory.Generat
 	return st.Generation(p.Name, r.Generation)
 }
 
-// isRepairedBy reports whether rolling a source back to a target would help a linked pool that has failed, without harming clients.
+// isRepairedBy reports whether rolling a source back to a target would help a linked pool that has failed.
 func isRepairedBy(st *inventory.State, p, source *inventory.Pool, target *inventory.Generation) bool {
 	survivor := Survivor(st, p)
 	if !LeavesSource(p, survivor) || IsBehind(p, source) { // it did not fail with this release
-		return false
-	}
-	if CurrentRollout(st, source).IsStableBroken {
 		return false
 	}
 	// If only secrets or variables have changed, they are not the cause in a pool that has never run the image.

@@ -15,7 +15,12 @@ func (m *machine) recordErrors() {
 	if m.Watch == nil || m.IsFrozen {
 		return
 	}
-	if next := judge.UpdateErrors(m.Rollout.Errors, m.Watch.evidence()); next != m.Rollout.Errors {
+	next := judge.UpdateErrors(m.Rollout.Errors, m.Watch.evidence())
+	haveOldLeftDown := m.Rollout.Errors.OldPercent == allFail && !m.servesOld()
+	if haveOldLeftDown || m.areMostOldDown() && m.isAnyNewUp() { // droplets that are down get no requests that could fail
+		next.OldPercent = allFail
+	}
+	if next != m.Rollout.Errors {
 		m.editRollout().Errors = next
 	}
 }

@@ -1,6 +1,7 @@
 package release
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -37,7 +38,7 @@ func (m *machine) wait() *inventory.Wait {
 			last = w
 		}
 	}
-	if last == nil {
+	if last = cmp.Or(last, m.linkedWait()); last == nil {
 		return nil
 	}
 
