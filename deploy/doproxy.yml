@@ -514,7 +514,7 @@ pools:
     #  checks:
     #    - path: /api/orders
     #      status: 200-299
-    #  max_error_rate: 25%
+    #  max_error_rate: 5%
     #  # The default is 10m in a container pool.
     #  keep_previous: 0s
     #  # Canary release: evaluate a few new droplets before replacing the rest. Disabled without this key.

@@ -34,7 +34,7 @@ type Options struct {
 	Floor func() map[string]int64
 	// Probe sends a droplet a request like a client's, and returns its failure, if any. If it is nil, quiet releases are unverified.
 	Probe func(context.Context, *inventory.State, *inventory.Droplet) (isKnown bool, failure error)
-	// ProbeChange is like Probe, and also reports client errors. If it is nil, moved routes and changed backends are not probed.
+	// ProbeChange is Probe for moved routes and changed backends. If it is nil, those are not probed.
 	ProbeChange func(context.Context, *inventory.State, *inventory.Droplet) (isKnown bool, failure error)
 	// Probes keeps the probes of several controllers within one set of limits. If it is nil, this controller has its own.
 	Probes *probes.Scheduler

@@ -32,8 +32,8 @@ func (c *controller) planProbes(plan *control.Plan, s *inventory.State, now time
 			c.Probes.Plan(plan, w.ProbeNeed(s, s.Pools.Get(pool), now), c.Probe, now)
 		}
 	}
-	for need, send := range c.evidence.CheckNeeds(c.ProbeChange) {
-		c.Probes.Plan(plan, need, send, now)
+	for _, need := range c.evidence.CheckNeeds() {
+		c.Probes.Plan(plan, need, c.ProbeChange, now)
 	}
 }
 

@@ -30,7 +30,7 @@ type RolloutPolicy struct {
 	// Checks replace the probe that doproxy would guess. The pointer keeps the policy comparable. See Pool.RolloutChecks.
 	Checks *[]RolloutCheck `json:"checks,omitempty" none:"" most:"5"`
 	// MaxErrorRate is the percentage of requests that a change may fail, such as "25%". See Pool.MaxErrorRate.
-	MaxErrorRate string `json:"max_error_rate,omitempty" none:"25%" check:"percentage"`
+	MaxErrorRate string `json:"max_error_rate,omitempty" none:"5%" check:"percentage"`
 	// KeepPrevious is how long replaced droplets are kept for a rollback. See State.KeepTime.
 	KeepPrevious *Duration `json:"keep_previous,omitempty" none:"10m with a container, otherwise 0s" min:"0s" max:"24h"`
 	// Canary has some droplets of the new template judged before the others are replaced; nil has none.
@@ -315,6 +315,8 @@ type GenerationSample struct {
 	Abandoned int64 `json:"abandoned,omitempty"`
 	// Redundant are the ConnectErrors and ResponseErrors that stand for no further failed try. HAProxy counts some tries repeatedly.
 	Redundant int64 `json:"redundant,omitempty"`
+	// Neutral are the responses that are neither a success nor a failure: 4xx, and logged ones of the health path. Older nodes omit them.
+	Neutral int64 `json:"neutral,omitempty"`
 	// ResponseTimes are of responses below 500; older nodes include the others. When HAProxy is busy they are of a share of them.
 	ResponseTimes ResponseTimes `json:"response_times,omitempty"`
 	// FailingPaths are those of the logged failures. Older nodes omit them.

@@ -2,7 +2,7 @@ package inventory
 
 // GuardResult is what the rollout guard knew about a generation when its rollout completed.
 type GuardResult struct {
-	// Verdict is VerdictPassed or VerdictInconclusive. It is VerdictFailed if a quarter or more of the clients' requests fail.
+	// Verdict is VerdictPassed or VerdictInconclusive. It is VerdictFailed if a check fails, or enough requests to page.
 	Verdict Verdict `json:"verdict"`
 	// Basis is the kind of evidence. It is empty if there was none, and in the records of older versions.
 	Basis Basis `json:"basis,omitempty"`

@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -13,7 +14,6 @@ import (
 
 	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/internal/model/treatment"
-	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -95,7 +95,7 @@ func loopError(status int, from, to *url.URL) error {
 	if to.Scheme == "https" {
 		text += ": does the application trust X-Forwarded-Proto?"
 	}
-	return verdict.RedirectLoopError(text)
+	return errors.New(text)
 }
 
 // isOnSite reports whether a normalized URL leads to the load balancers, with the host that was requested first or one that is listed by

@@ -125,6 +125,7 @@ func combine(a, b inventory.GenerationSample, sign int64) inventory.GenerationSa
 		Unfinished:     a.Unfinished + sign*b.Unfinished,
 		Abandoned:      a.Abandoned + sign*b.Abandoned,
 		Redundant:      a.Redundant + sign*b.Redundant,
+		Neutral:        a.Neutral + sign*b.Neutral,
 		ResponseTimes:  times,
 	}
 }

@@ -108,7 +108,7 @@ func TestMoveWithoutTraffic(t *testing.T) {
 	runOnCall(t, agenttest.Options{Nodes: 1}, func(c *onCall) {
 		c.applyBlueGreen()
 		c.behave(dosim.Behaviour{ErrorRate: 1}, c.Droplets("green")...)
-		c.expectCommand("traffic blue green=100", false, "in probes of GET")
+		c.expectCommand("traffic blue green=100", false, "probes failed")
 		c.behave(dosim.Behaviour{}, c.Droplets("green")...)
 		c.expectCommand("traffic blue green=100", true, "unverified")
 	})

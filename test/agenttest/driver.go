@@ -117,6 +117,7 @@ func (d *driver) takeSample() {
 		d.counters.Update(map[int]*haproxy.WorkerCounts{1: counts})
 		sample.Pools = d.counters.Pools(now, pools, nil)
 		d.counters.AddFailingPaths(d.haproxy.takeFailingPaths())
+		d.counters.AddMonitored(d.haproxy.takeMonitored())
 		d.counters.AddGenerations(sample.Pools, &d.wanted, times)
 	}
 	sample.Sessions = 0

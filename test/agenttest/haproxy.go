@@ -42,6 +42,8 @@ type HAProxy struct {
 	log     strings.Builder // see logRequest
 	// failingPaths are those of the logged failures since the last sample, by backend/server.
 	failingPaths map[string]inventory.FailingPaths
+	// monitored are the successes of health paths since then.
+	monitored map[string]int64
 
 	clientAddress string // see SetClientAddress
 
@@ -86,7 +88,8 @@ const (
 
 func newHAProxy(client http.RoundTripper, sim *dosim.Sim) *HAProxy {
 	return &HAProxy{
-		client: client, sim: sim,
+		monitored: map[string]int64{},
+		client:    client, sim: sim,
 		servers: map[string]*server{}, busy: map[string]*server{}, loads: map[string]*load{}, cut: map[string]bool{},
 	}
 }

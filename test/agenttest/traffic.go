@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"strings"
 	"time"
@@ -69,6 +70,9 @@ func (h *HAProxy) logRequest(pool, server, path string, took time.Duration, err 
 		}
 		h.failingPaths[pool+"/"+server] = verdict.CountPath(h.failingPaths[pool+"/"+server], path)
 	}
+	if b := h.findBackend(pool); err == nil && b != nil && verdict.IsMonitor(path, b.HealthCheckPath) {
+		h.monitored[pool+"/"+server]++
+	}
 	if log := h.log.String(); len(log) > 2*logSize {
 		_, kept, _ := strings.Cut(log[logSize:], "\n")
 		h.log.Reset()
@@ -80,6 +84,13 @@ func (h *HAProxy) logRequest(pool, server, path string, took time.Duration, err 
 			`0/0/0/%d/%d %d 100 - - %s-- 1/1/0/0/0 0/0 "GET %s HTTP/1.1"`+"\n",
 		time.Now().Format(time.RFC3339Nano), pool, cmp.Or(h.clientAddress, "198.51.100.7"), uint16(h.turn),
 		pool, server, latency, took.Milliseconds(), status, terminationOf(err), path)
+}
+
+func (h *HAProxy) takeMonitored() map[string]int64 {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	defer clear(h.monitored)
+	return maps.Clone(h.monitored)
 }
 
 func (h *HAProxy) takeFailingPaths() map[string]inventory.FailingPaths {

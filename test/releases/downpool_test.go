@@ -15,7 +15,7 @@ func TestDeployToAPoolThatIsDownReportsItsFailingCheck(t *testing.T) {
 		time.Sleep(30 * time.Second)
 
 		for range 2 {
-			output := s.expect(4, "deploy shop shop:v2", "fails a declared check", "requests failed, in probes of GET http://shop.test/orders", "stay")
+			output := s.expect(4, "deploy shop shop:v2", "fails a declared check", "probes failed (GET http://shop.test/orders", "stay")
 			s.wantNone(output, "Success")
 			s.wantList("serving", s.serving(), "v2", "v2")
 		}

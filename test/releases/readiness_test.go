@@ -101,28 +101,46 @@ func TestMinHealthyTimeExtendsTheWaitForReadiness(t *testing.T) {
 	}
 }
 
-func TestFewClientsConfirmFailingProbes(t *testing.T) {
-	run(t, shop("min: 2"), func(s site) {
-		s.script("shop", "v2", failsAll)
-		clients := s.StartClients("shop")
-		s.expect(5, "deploy shop shop:v2", "was rolled back")
-		time.Sleep(10 * time.Second)
-
-		const twoSamples = 20 // half of the requests in 4 s
-		if got := clients.Stop().Failed; got == 0 || got > twoSamples {
-			t.Errorf("%d requests failed, want 1 to %d", got, twoSamples)
+func TestNoClientReachesAReleaseThatFailsTheDefaultCheck(t *testing.T) {
+	for name, broken := range map[string]dosim.Behaviour{
+		"500":  failsAll,
+		"400":  {ErrorRate: 1, ErrorStatus: 400},
+		"404":  {ErrorRate: 1, ErrorStatus: 404},
+		"hang": {HangsAt: "/"},
+	} {
+		for _, keys := range []string{"min: 1", "min: 2"} {
+			t.Run(name+", "+keys, func(t *testing.T) {
+				run(t, shop(keys), func(s site) {
+					s.script("shop", "v2", broken)
+					defer s.startPatientClients(time.Second/2, "/")()
+					s.expect(0, "deploy shop shop:v2 --no-wait")
+					if got := timeWith("v2", 2*time.Minute, s.serving); got > 0 {
+						t.Errorf("v2 was in service for %s, want never", got)
+					}
+					s.expect(0, "rollout history shop", "probes failed on the new droplets")
+				})
+			})
 		}
+	}
+}
+
+func TestReleaseThatRemovesItsHomePageIsRejectedOnce(t *testing.T) {
+	withCart := func(keys string) string { return strings.Replace(shop(keys), "/health", "/cart", 1) }
+	run(t, withCart("min: 2"), func(s site) {
+		s.script("shop", "v2", dosim.Behaviour{ErrorRate: 1, ErrorStatus: 404, HealthPath: "/cart"}) // only that path works
+		defer s.startPatientClients(time.Second, "/cart")()
+		s.expect(5, "deploy shop shop:v2", "status 404", "rollout: {checks: [{path: /PATH}]}")
+
+		s.expect(0, s.applying(withCart("min: 2, rollout: {checks: [{path: /cart}]}")))
+		s.expect(0, "deploy shop shop:v2 --require-verified", "Success")
 	})
 }
 
-func TestUnusedHomePageRejectsNoReleaseWithClients(t *testing.T) {
-	for _, interval := range []time.Duration{time.Second / 10, time.Second, 10 * time.Second} {
-		run(t, strings.Replace(shop("min: 2"), "/health", "/cart", 1), func(s site) {
-			s.script("shop", "v2", dosim.Behaviour{ErrorRate: 1, HealthPath: "/cart"}) // only that path works
-			defer s.startPatientClients(interval, "/cart")()
-			s.expect(0, "deploy shop shop:v2 --require-verified", "Success")
-		})
-	}
+func TestHealthPathVerifiesNoRelease(t *testing.T) {
+	run(t, shop("min: 2"), func(s site) {
+		defer s.startPatientClients(time.Second/2, "/health")()
+		s.expect(0, "deploy shop shop:v2", "Verified by probes")
+	})
 }
 
 func TestDropletsAreNotWithheldFromAPoolThatNeedsThem(t *testing.T) {
@@ -152,9 +170,35 @@ func TestDropletsAreNotWithheldFromAPoolThatNeedsThem(t *testing.T) {
 	}
 }
 
-func TestRollbackWaitsForNoProbe(t *testing.T) {
+func TestRollbackWaitsForItsCheckWhileClientsAreServed(t *testing.T) {
 	run(t, shop("min: 2"), func(s site) {
 		s.expect(0, "deploy shop shop:v2")
+		s.script("shop", "v1", notReady)
+		clients := s.StartClients("shop")
+		s.expect(0, "rollback shop --no-wait")
+		time.Sleep(20 * time.Second)
+		s.script("shop", "v1", works)
+		s.expect(0, "rollout status shop --follow")
+		if got := clients.Stop(); got.Failed > 0 {
+			t.Errorf("%d requests failed, want none: %v", got.Failed, got.Err)
+		}
+	})
+}
+
+func TestRollbackIsNeverRejectedByItsCheck(t *testing.T) {
+	run(t, shop("min: 2"), func(s site) {
+		s.expect(0, "deploy shop shop:v2")
+		s.script("shop", "v1", notReady)
+		s.expect(4, "rollback shop")
+		s.wantList("serving", s.serving(), "v1", "v1")
+	})
+}
+
+func TestRollbackFromAFailingReleaseWaitsForNoProbe(t *testing.T) {
+	run(t, shop("min: 2"), func(s site) {
+		s.expect(0, "deploy shop shop:v2")
+		time.Sleep(3 * time.Minute)
+		s.script("shop", "v2", failsAll)
 		s.script("shop", "v1", notReady)
 		s.expect(4, "rollback shop")
 		if events := s.expect(0, "events"); strings.Contains(events, "rollout.awaits_probe") {
@@ -208,26 +252,4 @@ func TestWaitForReadinessOutlastsDisturbances(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestFewClientsConfirmHangingProbes(t *testing.T) {
-	for _, keys := range []string{"min: 1", "min: 2"} {
-		run(t, shop(keys), func(s site) {
-			s.script("shop", "v2", dosim.Behaviour{HangsAt: "/"})
-			defer s.startPatientClients(time.Second/10, "/")()
-			s.expect(0, "deploy shop shop:v2 --no-wait")
-			if got, limit := timeWith("v2", 3*time.Minute, s.serving), 8*time.Second; got > limit {
-				t.Errorf("%s: v2 was in service for %s, want at most %s", keys, got, limit)
-			}
-			s.expect(0, "rollout history shop", "no response within 30s")
-		})
-	}
-}
-
-func TestRejectionByProbesNamesTheClientsThatSucceeded(t *testing.T) {
-	run(t, strings.Replace(shop("min: 2, rollout: {healthy_deadline: 80s}"), "/health", "/cart", 1), func(s site) {
-		s.script("shop", "v2", dosim.Behaviour{ErrorRate: 1, HealthPath: "/cart"})
-		defer s.startPatientClients(10*time.Second, "/cart")()
-		s.expect(5, "deploy shop shop:v2", "too few to outweigh the probes")
-	})
 }

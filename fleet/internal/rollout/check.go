@@ -22,7 +22,7 @@ type check struct {
 	with, without probing.Target
 
 	probes probing.Series
-	// began is when the first probe was sent, and firstFailure when the first one failed. Each is zero until then.
+	// began is when the first probe was sent, and firstFailure when the first one failed or got a 4xx. Each is zero until then.
 	began, firstFailure time.Time
 	// last is the latest probe with the change, or zero.
 	last probing.Result
@@ -38,7 +38,8 @@ func (c *check) update() {
 		if c.began.IsZero() {
 			c.began = r.Sent
 		}
-		if c.firstFailure.IsZero() && r.HasFailed() {
+		isUncompared := r.IsClientError() && !c.probes.AcceptsClientErrors
+		if c.firstFailure.IsZero() && (r.HasFailed() || isUncompared) {
 			c.firstFailure = r.Ended
 		}
 	}

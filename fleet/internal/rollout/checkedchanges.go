@@ -2,7 +2,6 @@ package rollout
 
 import (
 	"cmp"
-	"iter"
 	"maps"
 	"slices"
 	"time"
@@ -71,6 +70,7 @@ func (e *Evidence) selectMoves(s *inventory.State, now time.Time) {
 			m := known[key]
 			if m == nil || !slices.Equal(m.taker.RolloutChecks(), probed.RolloutChecks()) { // probes of other checks say nothing
 				m = &move{readyBy: readyBy(probed, droplets, now), before: reportedCounts(s, without.Droplets)}
+				m.probes.AcceptsClientErrors = true
 			}
 			m.taker = probed
 			m.with = probing.Target{State: with, Droplets: droplets}
@@ -104,7 +104,7 @@ func (e *Evidence) selectBackendChecks(s *inventory.State) {
 
 		c := known[pool]
 		if c == nil || c.revision != staged.Mod {
-			c = &backendCheck{revision: staged.Mod, comparesClientErrors: changesHeaders(p, staged) && staged.Former.Port == p.Backend.Port}
+			c = &backendCheck{revision: staged.Mod}
 		}
 		c.with, c.without = sidesOfBackendChange(s, p, staged)
 		e.backendChecks[pool] = c
@@ -122,25 +122,17 @@ func readyBy(p *inventory.Pool, droplets []*inventory.Droplet, now time.Time) ti
 	return now
 }
 
-// CheckNeeds returns the probes that the checks of all pools need, in the same order for the same state. Each need has the variant of
-// send that must send them.
-func (e *Evidence) CheckNeeds(send Prober) iter.Seq2[probing.Need, Prober] {
-	return func(yield func(probing.Need, Prober) bool) {
-		for _, c := range lists.ByKey(e.backendChecks) {
-			own := send
-			if c.comparesClientErrors {
-				own = failingNewClientErrors(send, c.without.State)
-			}
-			if !yield(c.need(), own) {
-				return
-			}
-		}
-		for _, key := range slices.SortedFunc(maps.Keys(e.moves), moveKey.compare) {
-			if m := e.moves[key]; !m.hasPassed() && !yield(m.need(), send) {
-				return
-			}
+// CheckNeeds returns the probes that the checks of all pools need, in the same order for the same state.
+func (e *Evidence) CheckNeeds() (needs []probing.Need) {
+	for _, c := range lists.ByKey(e.backendChecks) {
+		needs = append(needs, c.need())
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(e.moves), moveKey.compare) {
+		if m := e.moves[key]; !m.hasPassed() {
+			needs = append(needs, m.need())
 		}
 	}
+	return needs
 }
 
 func (k moveKey) compare(other moveKey) int {

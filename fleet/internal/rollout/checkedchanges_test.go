@@ -37,7 +37,7 @@ func (p *prober) runUntil(e *Evidence, isOver func() bool) {
 		return true, p.respond(s)
 	}
 	for end := p.elapsed + 10*time.Minute; p.elapsed < end && !isOver(); p.elapsed += 100 * time.Millisecond {
-		for need, send := range e.CheckNeeds(send) {
+		for _, need := range e.CheckNeeds() {
 			began := p.now()
 			due, _ := p.scheduler.Start(need, began)
 			for _, probe := range due {
@@ -64,7 +64,9 @@ func newMove() *move {
 	target := func(name, address string) probing.Target {
 		return probing.Target{State: &inventory.State{}, Droplets: []*inventory.Droplet{{Name: name, PrivateIPv4: netip.MustParseAddr(address)}}}
 	}
-	return &move{check: check{with: target("new", "10.0.0.1"), without: target("old", "10.0.0.2")}, taker: &inventory.Pool{}}
+	m := &move{check: check{with: target("new", "10.0.0.1"), without: target("old", "10.0.0.2")}, taker: &inventory.Pool{}}
+	m.probes.AcceptsClientErrors = true
+	return m
 }
 
 // sides returns a respond with one outcome for each side of a move.
@@ -109,7 +111,7 @@ func TestChangedPortIsComparedWithThePreviousOne(t *testing.T) {
 	}
 }
 
-func TestOnlyNewAndBreakingClientErrorsFailAChange(t *testing.T) {
+func TestOnlyNewClientErrorsFailAChange(t *testing.T) {
 	type status = verdict.ClientError
 	host := inventory.Backend{RequestHeaders: map[string]string{"Host": "app.test"}}
 	for name, tc := range map[string]struct {
@@ -120,11 +122,12 @@ func TestOnlyNewAndBreakingClientErrorsFailAChange(t *testing.T) {
 		"a wrong Host header":      {host, nil, status(400), judge.Bad},
 		"another virtual host":     {host, nil, status(404), judge.Bad},
 		"no home page":             {host, status(404), status(404), judge.Verified},
-		"a login is required now":  {host, nil, status(401), judge.Verified},
+		"a login is required now":  {host, nil, status(401), judge.Bad},
+		"probes are rate limited":  {host, nil, status(429), judge.Verified},
 		"an error in place of 404": {host, status(404), errServer, judge.Bad},
 		"a repair":                 {host, errServer, status(404), judge.Verified},
 		"an error on both sides":   {host, errServer, errServer, judge.Unverified},
-		"another application":      {inventory.Backend{Port: 81}, nil, status(404), judge.Verified},
+		"another application":      {inventory.Backend{Port: 81}, nil, status(404), judge.Bad},
 	} {
 		if got := judgeChange(inventory.Backend{}, tc.next, tc.with, tc.without); got.Verdict != tc.want {
 			t.Errorf("%s: got %+v, want the verdict %v", name, got, tc.want)

@@ -107,7 +107,7 @@ func holdOfRoutes(p *draft.Pool, evidence *Evidence, keepers []string) *routeHol
 }
 
 func fixOfBlock(taker *inventory.Pool) string {
-	alternative := "if clients do not need that URL, set rollout.checks to a path that must work"
+	alternative := release.DeclareCheck
 	if len(taker.RolloutChecks()) > 0 {
 		alternative = "if the check is wrong, correct rollout.checks"
 	}

@@ -1,7 +1,6 @@
 package rollout
 
 import (
-	"maps"
 	"slices"
 	"time"
 
@@ -31,6 +30,8 @@ func (e *Evidence) trialOf(s *inventory.State, p *inventory.Pool, staged *invent
 			Names: judge.Names{New: "with the new backend", Old: "with the previous one"},
 		},
 	}
+	t.evidence.New.Neutral = history.Canary.Neutral
+	t.evidence.Old.Neutral = history.Stable.Neutral
 	if s.Nodes.Len() == 1 {
 		t.rules.Role = judge.Instead
 	}
@@ -54,18 +55,9 @@ func (t *backendTrial) addProbes(c *backendCheck, p *inventory.Pool, staged *inv
 	}
 
 	t.rules.Patience = release.ProbePatience
-	// Behind a reserved IP, no client will reach the first node.
-	isIdle := t.rules.Role == judge.Beside && len(t.evidence.New.Clients) == 0
-	// A wrong header causes redirects and 4xx responses. Samples count those as successes, which must not outweigh the probes.
-	mayHideFailures := changesHeaders(p, staged) && t.evidence.Probes.PassedBefore() && c.last.HasFailed()
-	if isIdle || mayHideFailures {
+	if t.rules.Role == judge.Beside && len(t.evidence.New.Clients) == 0 { // behind a reserved IP, no client will reach the first node
 		t.rules.Role = judge.Ahead
-		t.evidence.New = judge.Side{}
 	}
-}
-
-func changesHeaders(p *inventory.Pool, staged *inventory.StagedBackend) bool {
-	return !maps.Equal(staged.Former.RequestHeaders, p.Backend.RequestHeaders)
 }
 
 // judge returns the result of the trial. An outage of both sides holds the change only until the patience ends, since it may be the fix.
@@ -87,8 +79,6 @@ type backendCheck struct {
 
 	revision    inventory.Revision // of the staged backend
 	needsProbes bool
-	// comparesClientErrors means that the change sends other headers to the same application.
-	comparesClientErrors bool
 }
 
 // need returns the next probes. Both sides have the same droplets, so each failure with the change leaves them to a probe without it.

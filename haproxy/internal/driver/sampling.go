@@ -161,6 +161,7 @@ func (w *reconciler) sampleIfDue(ctx context.Context) {
 		s.responses = nil
 	case isComplete: // that has the requests of which these are the response times
 		s.responses = cmp.Or(s.responses, &stats.ResponseLogs{})
+		s.responses.Config = w.desired
 		q.responses = s.responses
 	default:
 		q.counts = false
@@ -358,6 +359,7 @@ func (w *reconciler) count(a *roundResult) {
 		if s.responses != nil {
 			times = s.responses.Take(func(pid int) bool { _, isLeft := workers[pid]; return isLeft })
 			s.counters.AddFailingPaths(s.responses.TakePaths())
+			s.counters.AddMonitored(s.responses.TakeMonitored())
 			s.responses.AddSplits(s.last.Pools, w.desired)
 		}
 		s.counters.AddGenerations(s.last.Pools, w.desired, times)

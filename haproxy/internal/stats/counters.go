@@ -54,6 +54,8 @@ type total struct {
 	failedTries, cutOff int64
 	// abandoned is that of inventory.GenerationSample.
 	abandoned int64
+	// monitored are the logged successes of a server's health path.
+	monitored int64
 
 	update   int   // in which there were requests last
 	requests int64 // in that update

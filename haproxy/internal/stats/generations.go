@@ -72,6 +72,7 @@ func (g *generationTotals) update(
 			sum.ResponseErrors += now.ResponseErrors - s.counted.ResponseErrors
 			sum.Unfinished += now.unfinished() - s.counted.unfinished()
 			sum.Abandoned += now.abandoned - s.counted.abandoned
+			sum.Neutral += now.neutral() - s.counted.neutral()
 			sum.Redundant += now.redundant() - s.counted.redundant()
 		}
 		if responses := times[name]; len(responses) > 0 {

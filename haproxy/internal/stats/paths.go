@@ -12,9 +12,8 @@ import (
 type serverPaths = map[string]inventory.FailingPaths
 
 // countFailure counts the path of a logged request if it has failed.
-func (l *ResponseLogs) countFailure(line string) {
-	e, _ := accesslog.Parse(line)
-	if !verdict.HasFailed(&e) {
+func (l *ResponseLogs) countFailure(e *accesslog.Entry) {
+	if !verdict.HasFailed(e) {
 		return
 	}
 	if l.paths == nil {

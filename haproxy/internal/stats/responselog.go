@@ -4,7 +4,9 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/doproxy/doproxy/haproxy/internal/config"
 	"github.com/doproxy/doproxy/haproxy/runtime"
+	"github.com/doproxy/doproxy/internal/model/accesslog"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -28,11 +30,16 @@ func (t ServerTimes) add(r runtime.Response) {
 // ResponseLogs collects what is new in the response logs of HAProxy's workers. Such a log holds the last lines only: if
 // more have come since it was read, the others are left out. Its zero value is ready.
 type ResponseLogs struct {
+	// Config has the health paths. It may be nil.
+	Config *config.Config
+
 	last   map[int]string // the last line that each worker's log had, by pid; it begins with a time in microseconds
 	times  ServerTimes    // not collected yet
 	paths  serverPaths    // likewise
 	splits map[splitSide]inventory.GenerationSample
 	denied map[string]int64 // see inventory.PoolSample.Denied
+
+	monitored map[string]int64 // see TakeMonitored
 }
 
 // Read takes in the lines of a worker's log that it did not have before.
@@ -56,7 +63,9 @@ func (l *ResponseLogs) Read(pid int, log string) {
 		if r, isAnswer := runtime.ParseResponse(line); isAnswer && r.Status < http.StatusInternalServerError {
 			l.times.add(r)
 		}
-		l.countFailure(line)
+		e, _ := accesslog.Parse(line)
+		l.countFailure(&e)
+		l.countMonitored(&e)
 		l.countSplit(line)
 	}
 }

@@ -47,6 +47,8 @@ func (l *ResponseLogs) countSplit(line string) {
 		sum.Unfinished++
 	case e.Status >= http.StatusInternalServerError:
 		sum.ServerErrors++
+	case e.Status >= http.StatusBadRequest:
+		sum.Neutral++
 	}
 	if e.Latency >= 0 && e.Status < http.StatusInternalServerError {
 		sum.ResponseTimes.Add(e.Latency)

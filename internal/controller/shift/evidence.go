@@ -59,6 +59,7 @@ func (h *history) evidence(st *inventory.State, p *inventory.Pool, now time.Time
 		Probes:    h.probes.Evidence(results, func(path string) bool { return isEnforced(st, s, path) }),
 		IsProbing: len(results) == 0 && len(healthyServers(st, s.Candidate).Droplets) > 0,
 	}
+	e.New.Neutral = h.clients.Canary.Neutral
 	e.New.Departures = h.clients.SubjectDepartures
 	e.New.AbandonedPaths = verdict.AbandonmentOf(st, s.Candidate).Paths
 	if s.Before.Abandoned == 0 { // the step then waits until it has enough of them for a comparison
@@ -69,6 +70,7 @@ func (h *history) evidence(st *inventory.State, p *inventory.Pool, now time.Time
 	}
 
 	e.Old = judge.Side{Clients: h.clients.Baseline, Open: openRequests(st, othersIn(s.Weights, s)...)}
+	e.Old.Neutral = h.clients.Stable.Neutral
 	e.Old.Departures = h.clients.BaselineDepartures
 	e.Old.Abandoned = h.clients.Stable.Abandoned
 	if result := h.clients.Judge(s.Policy, now); result.Verdict == inventory.VerdictFailed {

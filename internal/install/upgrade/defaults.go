@@ -50,7 +50,7 @@ var changedDefaults = []changedDefault{
 	},
 	{
 		key:    "rollout.max_error_rate",
-		effect: "a release is rolled back from 25% of failed requests, instead of 60%",
+		effect: "a release is rolled back from 5% of failed requests, instead of 60%",
 		wayOut: "to keep the old limit, set it to 60%",
 		affectsPool: func(_ *inventory.State, p *inventory.Pool) bool {
 			return !p.Worker && (p.Rollout == nil || p.Rollout.MaxErrorRate == "")

@@ -11,12 +11,12 @@ const (
 	// minFailures and minIntervals keep one burst from being a verdict.
 	minFailures  = 5
 	minIntervals = 4
-	// Failures below grossRatio and below grossFactor times the limit must also go on for minFailureTime, because one droplet of two may
-	// be down for a while.
+	// Failures below grossRatio and below grossFactor times the burst limit must also go on for minFailureTime, because one droplet of
+	// two may be down for a while.
 	grossFactor    = 3
 	grossRatio     = 0.6
 	minFailureTime = 40 * time.Second
-	// minRequests is how many requests say anything about a side, and manyRequests how many make guessed probes irrelevant.
+	// minRequests is how many requests say anything about a side, and manyRequests how many give a rough share.
 	minRequests  = 3
 	manyRequests = 10
 	// RecentSpan is judged besides all requests, so that a long good start does not hide a side that has broken since.
@@ -46,6 +46,8 @@ type responses struct {
 	areShared bool
 	// isLimitAbsolute means that nothing is compared, and the limit alone decides.
 	isLimitAbsolute bool
+	// burstLimit is the result of trial.burstLimit.
+	burstLimit float64
 }
 
 // comparison is the two sides over one period.
@@ -86,7 +88,7 @@ func (r responses) findWorse(now time.Time, limit, margin float64) (comparison, 
 	}
 	for _, start := range []time.Time{{}, now.Add(-RecentSpan)} {
 		c := r.since(start, limit)
-		if c.keepsFailing(limit) && aboveLimit(c.latest, limit) > margin && r.blames(c) {
+		if c.keepsFailing(r.burstLimit) && aboveLimit(c.latest, limit) > margin && r.blames(c) {
 			return c, true
 		}
 	}
@@ -102,13 +104,6 @@ func (c comparison) isRepeated() bool {
 func (c comparison) keepsFailing(limit float64) bool {
 	isGross := c.latest.Ratio() >= min(grossRatio, grossFactor*limit)
 	return c.isRepeated() && (isGross || c.lasted >= minFailureTime)
-}
-
-// findMoreFailures returns all requests, and whether the new side is to blame for noticeably more failures, however far below the limit.
-func (r responses) findMoreFailures() (comparison, bool) {
-	c := r.since(time.Time{}, worseMargin)
-	hasLasted := c.isRepeated() && c.lasted >= minFailureTime/2
-	return c, hasLasted && c.latest.Ratio() >= c.old.Ratio()+worseMargin && r.blames(c)
 }
 
 // blames reports whether the new side fails clearly more than the old one, and has not merely taken over its failures.
@@ -134,7 +129,7 @@ func (r responses) haveFailuresMoved(c comparison) bool {
 	return !hasRecovered && math.Abs(whole-before) < math.Abs(c.old.Ratio()-before)
 }
 
-// mayBeWorse reports whether the new side has more failures than the old one, and too few requests to show that it keeps the limit.
+// mayBeWorse reports whether the new side has more failures than the old one, and is above the limit or could be far above it.
 func (r responses) mayBeWorse(now time.Time, limit float64) bool {
 	if all := r.since(time.Time{}, limit); all.isRepeated() && r.haveFailuresMoved(all) {
 		return false
@@ -144,7 +139,8 @@ func (r responses) mayBeWorse(now time.Time, limit float64) bool {
 	for _, start := range []time.Time{{}, now.Add(-RecentSpan), now.Add(-down.Span)} {
 		c := r.since(start, limit)
 		hasMore := c.old.Failures == 0 || above(c.latest, c.old) >= slightly
-		if hasMore && !isSimilar(usual, c.latest.Ratio()) && aboveLimit(c.latest, limit) > -clearOfLimit {
+		mayExceed := aboveLimit(c.latest, r.burstLimit) > -clearOfLimit || (c.latest.Failures > 1 && c.latest.Ratio() > limit)
+		if hasMore && mayExceed && !isSimilar(usual, c.latest.Ratio()) {
 			return true
 		}
 	}

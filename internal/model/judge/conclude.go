@@ -2,14 +2,15 @@ package judge
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// conclude has the last two rules, for a change that is neither rejected nor held.
+// conclude has the last three rules, for a change that is neither rejected nor held.
 func (t trial) conclude() Result {
-	result := t.withFailingChecks(t.weighFailures())
+	result := t.weighProbes(t.weighFailures())
 	if result.Failing == NotFailing {
 		result = t.weighSuccesses()
 	}
@@ -19,57 +20,59 @@ func (t trial) conclude() Result {
 	return result
 }
 
-// weighFailures returns an Unverified result that says how badly the new side fails.
+// weighFailures returns how the new side fails its clients.
 func (t trial) weighFailures() Result {
-	byClients := func(failing Failing, c verdict.Counts) Result {
-		return Result{Basis: inventory.BasisClients, Failing: failing, Message: c.String() + t.describePaths()}
-	}
-
+	recent := t.recentClients()
+	result := Result{Basis: inventory.BasisClients, Message: recent.String() + t.describePaths()}
 	if t.areClientsDown() {
+		result.Failing = StillDown
 		if t.IsRepair || t.failsMoreThanBefore() {
-			return byClients(Down, t.recentClients())
+			result.Failing = Down
 		}
-		return byClients(AsBefore, t.recentClients())
-	}
-	if result, isWorse := t.findWorseRollback(); isWorse {
 		return result
 	}
-	if c, isWorse := t.clients().findMoreFailures(); isWorse {
-		return Result{Basis: inventory.BasisClients, Failing: Worse, Message: t.describeClients(c)}
-	}
-	if recent := t.recentClients(); recent.Failures > 1 && recent.Ratio() >= min(FailingRatio, t.MaxErrorRate) {
-		return byClients(AsBefore, recent)
-	}
 
-	probes := t.judgeLastProbes()
-	if probes.Verdict != verdict.Bad {
-		return Result{}
+	if regressed, isWorse := t.findWorseRollback(); isWorse {
+		return regressed
 	}
-	byProbes := Result{Basis: t.probeBasis(), Message: fmt.Sprintf("%s, in probes of %s", probes.Counts, t.Probes.Failure)}
-	// The guessed page may always have failed. It counts if it has not, or if it confirms the outage that a rollback was to end.
-	wasToEndOutage := t.IsRepair && t.Before.Clients.Ratio() >= downRatio
-	clients := total(t.New.Clients)
-	servesClients := clients.Requests > 0 && clients.Failures == 0 && !t.isFailureHidden()
-	doProbesCount := t.Probes.PassedBefore() || wasToEndOutage
-	doClientsDisagree := servesClients || t.doClientsOutweighProbes()
-	switch {
-	case doProbesCount && !doClientsDisagree:
-		byProbes.Failing = Down
-	case t.HasChecks:
-		byProbes.Failing = AsBefore
+	if c, wouldPage := t.findPage(); wouldPage {
+		result.Failing = Worse
+		result.Message = t.describeClients(c)
 	}
-	return byProbes
+	return result
 }
 
-// withFailingChecks makes the declared checks the basis of a result about failing clients, if those keep failing too.
-func (t trial) withFailingChecks(r Result) Result {
-	probes := t.judgeLastProbes()
-	doChecksFail := t.HasChecks && probes.Verdict == verdict.Bad
-	if doChecksFail && r.Basis == inventory.BasisClients {
-		r.Basis = inventory.BasisChecks
-		r.Message = fmt.Sprintf("%s, in probes of %s; for clients, %s", probes.Counts, t.Probes.Failure, r.Message)
+// findPage returns all requests, and whether the new side keeps failing enough of them to page, and more than would fail without it.
+func (t trial) findPage() (comparison, bool) {
+	clients := t.clients()
+	c := clients.since(time.Time{}, verdict.Health.Ratio)
+	hasLasted := c.isRepeated() && c.lasted >= minFailureTime/2
+	isFirst := t.Role == Instead && c.old.Requests == 0
+	isWorse := c.latest.Ratio() >= c.old.Ratio()+verdict.Health.Ratio && (isFirst || clients.blames(c))
+	return c, hasLasted && isWorse
+}
+
+// weighProbes adds the probes to the result about clients, if those fail. Without a check, they count only if no client was served.
+func (t trial) weighProbes(ofClients Result) Result {
+	probes, haveFailed := t.findFailedProbes()
+	isOnlyEvidence := t.New.served()+t.Old.served() == 0
+	if !haveFailed || (!t.hasCheck() && !isOnlyEvidence) {
+		return ofClients
 	}
-	return r
+
+	result := Result{Basis: t.probeBasis(), Failing: StillDown, Message: DescribeProbes(probes, t.Probes.Failure)}
+	wasToEndOutage := t.IsRepair && t.Before.Clients.Ratio() >= downRatio
+	switch {
+	case ofClients.Failing != NotFailing && !t.HasChecks:
+		return ofClients
+	case ofClients.Failing != NotFailing:
+		result.Failing = ofClients.Failing
+		result.Message += "; for clients, " + ofClients.Message
+	case t.areClientsServed():
+	case t.Probes.PassedBefore(), wasToEndOutage:
+		result.Failing = Down
+	}
+	return result
 }
 
 // failsMoreThanBefore reports whether the recent failures of both sides together exceed those from before the change by more than chance.
@@ -78,15 +81,6 @@ func (t trial) failsMoreThanBefore() bool {
 	recent := t.recentClients().Add(t.Old.Clients.Since(t.now.Add(-RecentSpan)))
 	isClear := before.Failures == 0 || above(recent, before) >= clearOfOld
 	return isClear && !isSimilar(before.Ratio(), recent.Ratio())
-}
-
-// judgeLastProbes returns Bad if most of the new side's last probes failed, however long ago they were sent.
-func (t trial) judgeLastProbes() verdict.Result {
-	probes := t.Probes.New
-	if len(probes) == 0 {
-		return verdict.Result{}
-	}
-	return t.Probes.Threshold(down).Judge(probes, probes[len(probes)-1].Time)
 }
 
 // areClientsDown reports whether most requests to the new side have failed lately, and still do.
@@ -102,35 +96,31 @@ func (t trial) recentClients() verdict.Counts {
 	return lately(t.New.Clients, manyRequests)
 }
 
-// weighSuccesses returns the result for a new side that does not fail many requests.
+// weighSuccesses returns the result for a new side that is not known to fail.
 func (t trial) weighSuccesses() Result {
 	clients := total(t.New.Clients)
+	recent := t.recentClients()
 	probes := total(t.Probes.New)
 	doProbesPass := t.doProbesPass()
-	doClientsPass := clients.Requests >= minRequests && t.recentClients().Ratio() < FailingRatio
-	ofClients := clients.String() + t.describePaths()
 
 	switch {
-	case t.isFailureHidden(), t.HasChecks && t.Probes.Failure != nil && !doProbesPass:
+	case recent.Failures > 1 && recent.Ratio() >= min(FailingRatio, t.burstLimit()):
+		return Result{Basis: inventory.BasisClients, Message: t.describeRecent()}
+	case t.hasCheck() && t.Probes.Failure != nil && !doProbesPass:
 		return Result{Basis: t.probeBasis(), Message: fmt.Sprintf("probes failed (%s)", t.Probes.Failure)}
 	case t.mayStillHang():
 		return Result{Basis: inventory.BasisClients, Message: "many of its requests have had no response yet"}
 	case t.HasChecks && doProbesPass:
 		message := fmt.Sprintf("the declared checks passed in %d of %d probes", probes.Requests-probes.Failures, probes.Requests)
 		return Result{Verdict: Verified, Basis: inventory.BasisChecks, Message: message + describeBeside(clients)}
-	case doClientsPass && t.Probes.IsClientErrorNew:
-		caveat := fmt.Sprintf("; probes now get a client error (%s), which counts as no failure: set rollout.checks", t.Probes.ClientError)
-		return Result{Verdict: Verified, Basis: inventory.BasisClients, Message: ofClients + caveat}
-	case doClientsPass:
-		return Result{Verdict: Verified, Basis: inventory.BasisClients, Message: ofClients}
-	case doProbesPass && clients.Failures > 1:
-		return Result{Basis: inventory.BasisClients, Message: "probes succeeded, but " + ofClients}
+	case t.areClientsServed():
+		return Result{Verdict: Verified, Basis: inventory.BasisClients, Message: t.describeRecent()}
 	case doProbesPass && t.Probes.ClientError != nil:
 		message := fmt.Sprintf("%d probes got only a client error (%s), which shows little: set rollout.checks to a path that must work",
 			probes.Requests, t.Probes.ClientError)
 		return Result{Verdict: Verified, Basis: inventory.BasisClientErrors, Message: message}
 	case doProbesPass:
-		return Result{Verdict: Verified, Basis: inventory.BasisProbes, Message: probes.String()}
+		return Result{Verdict: Verified, Basis: inventory.BasisProbes, Message: fmt.Sprintf("%d of %d probes failed", probes.Failures, probes.Requests)}
 	case t.Probes.Failure != nil:
 		return Result{Basis: t.probeBasis(), Message: fmt.Sprintf("it got too few requests, and probes failed (%s)", t.Probes.Failure)}
 	case t.Probes.Excused != nil:
@@ -139,27 +129,21 @@ func (t trial) weighSuccesses() Result {
 	return Result{Message: "it got too few requests, and was not probed"}
 }
 
+// describeRecent returns the counts that decide a conclusion. If no request has failed at all, it returns the whole count.
+func (t trial) describeRecent() string {
+	all := total(t.New.Clients)
+	recent := t.recentClients()
+	if all.Failures == 0 || all == recent {
+		return all.String() + t.describePaths()
+	}
+	return fmt.Sprintf("%d of the last %d requests failed%s", recent.Failures, recent.Requests, t.describePaths())
+}
+
 // mayStillHang reports whether the new side has far more unanswered requests than is usual, which time has not shown to be harmless.
 func (t trial) mayStillHang() bool {
 	isUnusual := t.New.Open+t.New.Abandoned > max(1, 2*t.Before.Open)
 	wouldHaveTimedOut := t.hasPassed(t.HangTime) && t.worstCase().Ratio() < grossRatio
 	return t.hasMoreOpen() && isUnusual && !wouldHaveTimedOut
-}
-
-// doProbesPass reports whether the new side passed its last probe, and most of those before.
-func (t trial) doProbesPass() bool {
-	last := lately(t.Probes.New, 1)
-	if last.Requests == 0 || t.Probes.Excused != nil {
-		return false
-	}
-	return last.Failures == 0 && lately(t.Probes.New, manyRequests).Ratio() < FailingRatio
-}
-
-func (t trial) probeBasis() inventory.Basis {
-	if t.HasChecks {
-		return inventory.BasisChecks
-	}
-	return inventory.BasisProbes
 }
 
 func describeBeside(clients verdict.Counts) string {
@@ -173,11 +157,17 @@ func (t trial) describeClients(c comparison) string {
 	return t.describe(c, t.Role != Instead) + t.describePaths()
 }
 
+// DescribeProbes returns a clause such as "9 of 10 probes failed (GET /: status 500)".
+func DescribeProbes(c verdict.Counts, failure error) string {
+	return fmt.Sprintf("%d of %d probes failed (%s)", c.Failures, c.Requests, failure)
+}
+
 func (t trial) describeProbes(c comparison) string {
 	if total(t.Probes.Old).Requests == 0 || (t.HasChecks && !t.Probes.PassedBefore()) {
-		return fmt.Sprintf("%s, in probes of %s", c.latest, t.Probes.Failure)
+		return DescribeProbes(c.latest, t.Probes.Failure)
 	}
-	return fmt.Sprintf("%s, in probes of %s", t.describe(c, true), t.Probes.Failure)
+	return fmt.Sprintf("%d of %d probes failed %s, and %d of %d %s (%s)",
+		c.latest.Failures, c.latest.Requests, t.Names.New, c.old.Failures, c.old.Requests, t.Names.Old, t.Probes.Failure)
 }
 
 func (t trial) describe(c comparison, hasOld bool) string {

@@ -27,6 +27,8 @@ type Evidence struct {
 // Side is what the clients of one side have got since the change began. It is empty for a side without clients.
 type Side struct {
 	Clients verdict.Window
+	// Neutral is how many of them got a response that shows nothing: a 4xx, or one of the health path.
+	Neutral int64
 	// Open requests await their response. Abandoned ones never got it, because their clients left.
 	Open, Abandoned int64
 	// FailingPaths are the paths with the most failures, if any are known.
@@ -34,6 +36,12 @@ type Side struct {
 	// Departures has all requests that have ended. Its failures are those whose clients gave up after a wait, at AbandonedPaths.
 	Departures     verdict.Window
 	AbandonedPaths []string
+}
+
+// served returns how many responses show that the side serves its clients.
+func (s Side) served() int64 {
+	all := total(s.Clients)
+	return max(0, all.Requests-all.Failures-s.Neutral)
 }
 
 // Before is what clients got before the change.
@@ -49,11 +57,11 @@ type Rules struct {
 	// MaxErrorRate is the share of requests that the new side may fail.
 	MaxErrorRate float64
 	// IsLimitBinding means that MaxErrorRate alone decides for the role Instead, unless a request failed before the change. Otherwise a
-	// quiet time before it could never show that the change is to blame.
+	// quiet time before it could never show that the change is to blame. It also applies to bursts, open requests and probes.
 	IsLimitBinding bool
 	// MaxAbandonRate is a lower limit for a new side whose clients give up clearly more often than those of the old one, or 0.
 	MaxAbandonRate float64
-	// HasChecks means that the probes are the pool's declared checks, which clients' successes do not outweigh.
+	// HasChecks means that the probes are the pool's declared checks. Otherwise they are its default check.
 	HasChecks bool
 	Role      Role
 	// IsRepair means that the change is meant to end failures, as a rollback is. It is then Down even if it fails as before.

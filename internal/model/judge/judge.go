@@ -1,8 +1,6 @@
 package judge
 
 import (
-	"errors"
-	"fmt"
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/probing"
@@ -49,15 +47,22 @@ func (t trial) clients() responses {
 	r := responses{latest: t.New.Clients, old: t.Old.Clients, before: t.Before.Clients, hasOld: t.Role != Instead}
 	r.before.Failures += t.abandonedBefore
 	r.areShared = r.hasOld
+	r.burstLimit = t.burstLimit()
 	r.isLimitAbsolute = t.IsLimitBinding && !r.hasOld && r.before.Failures == 0
 	return r
 }
 
-func (t trial) probes() responses {
-	if t.HasChecks && !t.Probes.PassedBefore() { // the declaration is enough
-		return responses{latest: t.Probes.New, isLimitAbsolute: true}
+// burstLimit is the limit for evidence that may mislead: a few seconds, a few probes, or requests that are still open.
+func (t trial) burstLimit() float64 {
+	if t.IsLimitBinding {
+		return t.MaxErrorRate
 	}
-	return responses{latest: t.Probes.New, old: t.Probes.Old, before: t.Probes.Before, hasOld: true}
+	return max(t.MaxErrorRate, FailingRatio)
+}
+
+// areClientsServed reports whether some clients of the new side have got responses below 400, and few of the last ones have failed.
+func (t trial) areClientsServed() bool {
+	return t.New.served() >= minRequests && t.recentClients().Ratio() < FailingRatio
 }
 
 func (t trial) hasPassed(d time.Duration) bool { return t.now.Sub(t.Began) >= d }
@@ -80,7 +85,7 @@ func (t trial) findOutage() (Result, bool) {
 	if c, isShared := t.clients().findOutage(t.now); isShared {
 		return Result{Verdict: Outage, Basis: inventory.BasisClients, Message: t.describeClients(c)}, true
 	}
-	if !t.Probes.PassedBefore() || t.doClientsOutweighProbes() {
+	if !t.Probes.PassedBefore() || t.doClientsDecide() {
 		return Result{}, false
 	}
 	if c, isShared := t.probes().findOutage(t.now); isShared {
@@ -102,27 +107,13 @@ func (t trial) findBad() (Result, bool) {
 		return Result{}, false
 	}
 
-	if c, isFailing := t.findFailingProbes(margin); isFailing && t.mayProbesReject() {
-		return t.rejectByProbes(c), true
+	if c, isFailing := t.findFailingCheck(margin); isFailing && t.hasPassed(t.ReadyTime) {
+		return Result{Verdict: Bad, Basis: t.probeBasis(), Message: t.describeProbes(c)}, true
 	}
 	if t.AnalysisFailure != "" && !t.isOldBroken() {
 		return Result{Verdict: Bad, Basis: inventory.BasisClients, Message: t.AnalysisFailure}, true
 	}
 	return Result{}, false
-}
-
-// rejectByProbes returns the result for failing probes. If many clients have failed too, it says what they got.
-func (t trial) rejectByProbes(probes comparison) Result {
-	clients := t.clients().since(time.Time{}, t.MaxErrorRate)
-	if clients.latest.Failures >= manyRequests && !t.HasChecks {
-		return Result{Verdict: Bad, Basis: inventory.BasisClients, Message: t.describeClients(clients)}
-	}
-
-	message := t.describeProbes(probes)
-	if served := clients.latest.Requests - clients.latest.Failures; served > clients.latest.Failures && !t.HasChecks && !t.isFailureHidden() {
-		message += fmt.Sprintf("; its good responses to clients (%d) are too few to outweigh the probes", served)
-	}
-	return Result{Verdict: Bad, Basis: t.probeBasis(), Message: message}
 }
 
 // mayOldFailToo reports whether an old side without clients has begun to fail its probes, or has yet to pass one that the new side fails.
@@ -135,73 +126,6 @@ func (t trial) mayOldFailToo() bool {
 		return !t.hasPassed(t.Patience)
 	}
 	return old.Ratio() >= downRatio
-}
-
-// findFailingProbes returns the probes that the new side keeps failing. A guessed one must succeed on the old side.
-func (t trial) findFailingProbes(margin float64) (comparison, bool) {
-	probes := t.probes()
-	if c, isWorse := probes.findWorse(t.now, t.MaxErrorRate, margin); isWorse {
-		return c, true
-	}
-
-	// A side that hangs fails only one probe in each timeout.
-	last := lately(t.Probes.New, probing.SlowFailures)
-	keepsHanging := t.Probes.IsSlow() && last.Failures >= probing.SlowFailures
-	isConfirmed := t.Probes.IsSlow() && t.New.Open >= minFailures && t.hasMoreOpen()
-	c := probes.since(time.Time{}, t.MaxErrorRate)
-	doesOldPass := c.old.Requests > 0 && c.old.Ratio() < FailingRatio
-	return c, (keepsHanging || isConfirmed) && (doesOldPass || probes.isLimitAbsolute)
-}
-
-// mayProbesReject reports whether failing probes decide. The page that doproxy guesses may be unused, so clients get their turn first.
-func (t trial) mayProbesReject() bool {
-	switch {
-	case !t.hasPassed(t.ReadyTime), t.doClientsOutweighProbes():
-		return false
-	case t.HasChecks, t.isFailureHidden(): // clients' successes cannot outweigh these
-		return true
-	case t.Role == Ahead, t.hasPassed(t.Patience): // no client will come in time
-		return true
-	}
-
-	latest := total(t.New.Clients)
-	failed := latest.Failures + t.New.Open
-	doClientsAgree := failed >= minRequests && latest.Requests-latest.Failures <= failed
-	return doClientsAgree || !t.doClientsKeepComing()
-}
-
-// doClientsKeepComing reports whether the site has had several clients, and one within maxClientGap. Otherwise a wait may be in vain.
-func (t trial) doClientsKeepComing() bool {
-	const maxClientGap = time.Minute
-
-	if t.Before.Clients.Requests > 0 && !t.hasPassed(maxClientGap) {
-		return true
-	}
-	if total(t.New.Clients).Requests+total(t.Old.Clients).Requests <= 1 {
-		return false
-	}
-	start := t.now.Add(-maxClientGap)
-	return t.New.Clients.Since(start).Requests+t.Old.Clients.Since(start).Requests > 0
-}
-
-// doClientsOutweighProbes reports whether enough clients get good responses to make a guessed probe irrelevant.
-func (t trial) doClientsOutweighProbes() bool {
-	if t.HasChecks || t.isFailureHidden() {
-		return false
-	}
-	needed := int64(manyRequests)
-	if t.hasPassed(t.Patience) || !t.doClientsKeepComing() {
-		needed = minRequests
-	}
-	latest := lately(t.New.Clients, needed)
-	return latest.Requests >= needed && latest.Ratio() < FailingRatio
-}
-
-// isFailureHidden reports whether the last probe failed in a way that the clients' counts show as a success.
-func (t trial) isFailureHidden() bool {
-	_, isLoop := errors.AsType[verdict.RedirectLoopError](t.Probes.Failure)
-	isHidden := isLoop || errors.Is(t.Probes.Failure, verdict.ErrStalled)
-	return isHidden && lately(t.Probes.New, 1).Failures > 0
 }
 
 // isOldWorseForClients reports whether a return to the old side would fail more clients.

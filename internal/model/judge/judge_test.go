@@ -63,8 +63,6 @@ var (
 
 func TestVerdicts(t *testing.T) {
 	halfBefore := Before{Clients: counts(100, 45)}
-	looping := failing
-	looping.Failure = verdict.RedirectLoopError("a redirect loop")
 	alwaysFailing := probing.Evidence{Before: counts(5, 5), New: failing.New, Old: failing.New, Failure: failing.Failure}
 
 	for name, tc := range map[string]struct {
@@ -86,20 +84,19 @@ func TestVerdicts(t *testing.T) {
 		"worse than before": {change{Evidence: Evidence{New: fails, Before: Before{Clients: counts(50, 0)}}, rules: as(Instead)}, Bad},
 		"a first release":   {change{Evidence: Evidence{New: fails}, rules: as(Instead)}, Unverified},
 
-		"open on the new side":  {change{Evidence: Evidence{New: Side{Open: 6}, Old: works, Probes: passing}}, Pending},
-		"open on both sides":    {change{Evidence: Evidence{New: Side{Open: 6}, Old: Side{Open: 6}, Probes: passing}}, Verified},
-		"as many open as ever":  {change{Evidence: Evidence{New: Side{Open: 4}, Before: Before{Open: 4}, Probes: passing}}, Verified},
-		"open beyond the wait":  {change{Evidence: Evidence{New: Side{Open: 6}, Probes: passing}, age: time.Hour}, Unverified},
-		"no client reaches it":  {change{Evidence: Evidence{Old: works, Probes: passing}}, Pending},
-		"only probes fail":      {change{Evidence: Evidence{Probes: failing}}, Bad},
-		"clients may disagree":  {change{Evidence: Evidence{Old: works, Probes: failing}}, Pending},
-		"clients have stopped":  {change{Evidence: Evidence{Old: works, Probes: failing}, age: 3 * time.Minute}, Bad},
-		"clients disagree":      {change{Evidence: Evidence{New: works, Old: works, Probes: failing}}, Verified},
-		"a redirect loop":       {change{Evidence: Evidence{New: works, Old: works, Probes: looping}}, Bad},
-		"probes always failed":  {change{Evidence: Evidence{Probes: alwaysFailing}}, Unverified},
-		"still starting":        {change{Evidence: Evidence{Probes: failing}, rules: func(r *Rules) { r.ReadyTime = time.Hour }}, Pending},
-		"a check fails":         {change{Evidence: Evidence{New: works, Old: works, Probes: failing}, rules: withChecks}, Bad},
-		"the old side is worse": {change{Evidence: Evidence{New: works, Old: failsSome, Probes: failing}, rules: withChecks, age: 70 * time.Second}, Unverified},
+		"open on the new side":      {change{Evidence: Evidence{New: Side{Open: 6}, Old: works, Probes: passing}}, Pending},
+		"open on both sides":        {change{Evidence: Evidence{New: Side{Open: 6}, Old: Side{Open: 6}, Probes: passing}}, Verified},
+		"as many open as ever":      {change{Evidence: Evidence{New: Side{Open: 4}, Before: Before{Open: 4}, Probes: passing}}, Verified},
+		"open beyond the wait":      {change{Evidence: Evidence{New: Side{Open: 6}, Probes: passing}, age: time.Hour}, Unverified},
+		"no client reaches it":      {change{Evidence: Evidence{Old: works, Probes: passing}}, Pending},
+		"only probes fail":          {change{Evidence: Evidence{Probes: failing}}, Bad},
+		"before any client":         {change{Evidence: Evidence{Old: works, Probes: failing}}, Bad},
+		"clients disagree":          {change{Evidence: Evidence{New: works, Old: works, Probes: failing}}, Bad},
+		"clients need no such page": {change{Evidence: Evidence{New: works, Old: works, Probes: alwaysFailing}}, Verified},
+		"probes always failed":      {change{Evidence: Evidence{Probes: alwaysFailing}}, Unverified},
+		"still starting":            {change{Evidence: Evidence{Probes: failing}, rules: func(r *Rules) { r.ReadyTime = time.Hour }}, Pending},
+		"a check fails":             {change{Evidence: Evidence{New: works, Old: works, Probes: failing}, rules: withChecks}, Bad},
+		"the old side is worse":     {change{Evidence: Evidence{New: works, Old: failsSome, Probes: failing}, rules: withChecks, age: 70 * time.Second}, Unverified},
 	} {
 		if got := tc.judge(); got.Verdict != tc.want {
 			t.Errorf("%s: got %s (%s), want %s", name, got.Verdict, got.Message, tc.want)
@@ -110,8 +107,8 @@ func TestVerdicts(t *testing.T) {
 func TestResultNamesItsBasis(t *testing.T) {
 	notFound := passing
 	notFound.ClientError = verdict.ClientError(404)
-	newlyNotFound := notFound
-	newlyNotFound.IsClientErrorNew = true
+	crawled := works
+	crawled.Neutral = 300
 	brokenAPI := fails
 	brokenAPI.FailingPaths = []string{"/api/orders"}
 
@@ -124,7 +121,7 @@ func TestResultNamesItsBasis(t *testing.T) {
 		"clients":       {change{Evidence: Evidence{New: works, Probes: passing}}, inventory.BasisClients, "0 of 300"},
 		"probes":        {change{Evidence: Evidence{Probes: passing}}, inventory.BasisProbes, "0 of 9"},
 		"client errors": {change{Evidence: Evidence{Probes: notFound}}, inventory.BasisClientErrors, "rollout.checks"},
-		"a new 404":     {change{Evidence: Evidence{New: works, Probes: newlyNotFound}}, inventory.BasisClients, "status 404"},
+		"only 4xx":      {change{Evidence: Evidence{New: crawled, Probes: passing}}, inventory.BasisProbes, "0 of 9 probes"},
 		"failing paths": {change{Evidence: Evidence{New: brokenAPI, Old: works}}, inventory.BasisClients, "/api/orders"},
 	} {
 		got := tc.judge()
@@ -167,5 +164,39 @@ func TestLateBreakdownIsAwaited(t *testing.T) {
 	late := Side{Clients: works.Clients.Add(began.Add(age), counts(4, 4))}
 	if got := (change{Evidence: Evidence{New: late, Old: works}, age: age}).judge(); got.Verdict != Pending {
 		t.Errorf("got %s (%s), want pending", got.Verdict, got.Message)
+	}
+}
+
+func TestFailingIsNotUnverified(t *testing.T) {
+	alwaysFailing := probing.Evidence{Before: counts(5, 5), New: failing.New, Old: failing.New, Failure: failing.Failure}
+	before := func(failures int64) Before { return Before{Clients: counts(100, failures)} }
+	crawled := works
+	crawled.Neutral = 300
+
+	for name, tc := range map[string]struct {
+		change
+		want Failing
+	}{
+		"no evidence":           {change{age: time.Hour}, NotFailing},
+		"under half, as before": {change{Evidence: Evidence{New: failsSome, Old: failsSome, Before: before(40)}}, NotFailing},
+		"most, as before":       {change{Evidence: Evidence{New: fails, Old: fails, Before: before(100)}}, StillDown},
+		"below a written limit": {change{Evidence: Evidence{New: failsSome, Old: works}, rules: func(r *Rules) { r.MaxErrorRate = 0.6 }}, Worse},
+		"a first release":       {change{Evidence: Evidence{New: failsSome}, rules: as(Instead)}, Worse},
+		"only failed probes":    {change{Evidence: Evidence{Probes: alwaysFailing}}, StillDown},
+		"and a crawler":         {change{Evidence: Evidence{New: crawled, Probes: alwaysFailing}}, StillDown},
+		"and served clients":    {change{Evidence: Evidence{New: works, Probes: alwaysFailing}}, NotFailing},
+		"a rollback's check":    {change{Evidence: Evidence{New: works, Probes: failing}, rules: as(Reported)}, StillDown},
+	} {
+		if got := tc.judge(); got.Failing != tc.want {
+			t.Errorf("%s: got the degree %d (%s), want %d", name, got.Failing, got.Message, tc.want)
+		}
+	}
+}
+
+func TestVerifiedNamesTheRequestsThatDecided(t *testing.T) {
+	recovered := Side{Clients: append(steady(4*time.Second, 10, 6), steady(time.Minute, 1, 0)[2:]...)}
+	got := change{Evidence: Evidence{New: recovered}, rules: as(Reported)}.judge()
+	if want := "0 of the last 16 requests failed"; got.Verdict != Verified || got.Message != want {
+		t.Errorf("got %s (%s), want verified (%s)", got.Verdict, got.Message, want)
 	}
 }

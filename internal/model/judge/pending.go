@@ -64,8 +64,9 @@ func failingSince(w verdict.Window) (since time.Time) {
 func (t trial) awaitReport() (Result, bool) {
 	clients := lately(t.New.Clients, minRequests)
 	doClientsFail := clients.Failures > 1 && clients.Ratio() >= downRatio
-	doProbesFail := lately(t.Probes.New, 1).Failures > 0 && !t.doClientsOutweighProbes()
-	isUnclear := doClientsFail || (doProbesFail && t.judgeLastProbes().Verdict != verdict.Bad)
+	hasProbeFailed := lately(t.Probes.New, 1).Failures > 0 && !t.doClientsDecide()
+	_, haveMostFailed := t.findFailedProbes()
+	isUnclear := doClientsFail || (hasProbeFailed && !haveMostFailed)
 	if !isUnclear || t.areClientsDown() {
 		return Result{}, false
 	}
@@ -96,13 +97,13 @@ func (t trial) awaitProbes() (Result, bool) {
 	if !t.HasChecks && !hasOldSide {
 		end = t.ReadyTime // nothing could blame the change
 	}
-	counts := t.describeProbes(t.probes().since(time.Time{}, t.MaxErrorRate))
+	counts := t.describeProbes(t.probes().since(time.Time{}, t.burstLimit()))
 	return t.waitUntil(end, t.probeBasis(), "more requests, because "+counts)
 }
 
-// areProbesInDoubt reports whether further probes or clients could show that failed probes are the change's fault.
+// areProbesInDoubt reports whether further probes could show that failed probes are the change's fault.
 func (t trial) areProbesInDoubt() bool {
-	if t.doClientsOutweighProbes() {
+	if t.doClientsDecide() {
 		return false
 	}
 	isLastFailure := lately(t.Probes.New, 1).Failures > 0
@@ -113,7 +114,7 @@ func (t trial) areProbesInDoubt() bool {
 	if old := total(t.Probes.Old).Add(t.Probes.Before); failedBefore && old.Requests == old.Failures {
 		return false
 	}
-	return t.probes().mayBeWorse(t.now, t.MaxErrorRate)
+	return t.probes().mayBeWorse(t.now, t.burstLimit())
 }
 
 // awaitResponses waits for open requests. One that hangs fails only at its timeout, and until then looks like a long poll.
@@ -137,7 +138,7 @@ func (t trial) hasMoreOpen() bool {
 	if latest <= 2*old || latest+old <= t.Before.Open {
 		return false
 	}
-	return t.worstCase().Ratio() > t.MaxErrorRate
+	return t.worstCase().Ratio() > t.burstLimit()
 }
 
 // worstCase returns the counts of the new side if all of its unanswered requests fail.
@@ -163,8 +164,7 @@ func NeedsProbes(e Evidence, rules Rules, now time.Time) bool {
 	switch {
 	case len(t.Probes.New) == 0: // even with many clients, because only probes notice a response that stalls
 		return true
-	case t.doClientsOutweighProbes():
-		return false
+	case t.New.served() >= manyRequests && t.areClientsServed():
 	case !t.hasPassed(minProbeTime), lately(t.New.Clients, 1).Ratio() >= downRatio:
 		return true
 	}

@@ -23,15 +23,15 @@ func (v Verdict) String() string {
 	return [...]string{"unverified", "pending", "verified", "bad", "outage"}[v]
 }
 
-// Failing says how badly the new side of an Unverified change fails.
+// Failing says how the new side of an Unverified change is known to fail.
 type Failing int
 
 // The degrees of failure.
 const (
-	NotFailing Failing = iota // nothing shows that it does
-	AsBefore                  // many of its requests fail, but nothing shows that the change is to blame
-	Worse                     // it fails clearly more than the old side, and less than the limit
-	Down                      // most of its requests fail, which they did not before, or which a rollback was to end
+	NotFailing Failing = iota // nothing shows that it does, or it fails under half of its requests and no more than before
+	Worse                     // it fails enough requests to page, and more than before
+	StillDown                 // most of its requests or probes fail, as they did before
+	Down                      // they did not fail before, or a rollback was to end that
 	Regressed                 // it is a rollback, and fails clearly more than the release that it replaced
 )
 

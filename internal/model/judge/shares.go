@@ -76,6 +76,20 @@ func (t trial) awaitRollbackSample() (Result, bool) {
 	return t.waitUntil(min(breakdownTime, t.Patience), inventory.BasisClients, "more requests, because this release has failed some")
 }
 
+// doClientsKeepComing reports whether the site has had several clients, and one within maxClientGap. Otherwise a wait may be in vain.
+func (t trial) doClientsKeepComing() bool {
+	const maxClientGap = time.Minute
+
+	if t.Before.Clients.Requests > 0 && !t.hasPassed(maxClientGap) {
+		return true
+	}
+	if total(t.New.Clients).Requests+total(t.Old.Clients).Requests <= 1 {
+		return false
+	}
+	start := t.now.Add(-maxClientGap)
+	return t.New.Clients.Since(start).Requests+t.Old.Clients.Since(start).Requests > 0
+}
+
 // findWorseRollback returns the result for a rollback that keeps failing clearly more clients than the release that it replaces.
 func (t trial) findWorseRollback() (Result, bool) {
 	if t.Rollback == nil {

@@ -24,8 +24,6 @@ type Evidence struct {
 	Failure error
 	// ClientError is the last response of a new droplet, if all that did not fail were 4xx. Otherwise it is nil.
 	ClientError error
-	// IsClientErrorNew means that there is a ClientError, and the baseline had another response.
-	IsClientErrorNew bool
 	// Excused is the last failure of declared checks on a new droplet that only warns, or nil.
 	Excused error
 
@@ -71,7 +69,6 @@ func (s *Series) Evidence(results []Result, isEnforced func(path string) bool) E
 
 	e := Summarize(counted)
 	e.Excused = excused
-	e.IsClientErrorNew = e.ClientError != nil && slices.ContainsFunc(s.baseline, func(r Result) bool { return r.IsKnown && r.Failure == nil })
 	for _, r := range s.baseline {
 		e.Before = e.Before.Add(s.Excuse(r, isEnforced).counts())
 	}

@@ -2,6 +2,7 @@ package probing
 
 import (
 	"errors"
+	"net/http"
 	"slices"
 	"time"
 
@@ -40,12 +41,22 @@ type Result struct {
 	Sent, Ended time.Time
 	IsKnown     bool
 	Failure     error
+
+	// doesOldSucceed means that the old side responds below 400. It can change after the probe has ended.
+	doesOldSucceed bool
 }
 
-// HasFailed reports whether the probe is known to have failed. A 4xx response to a guessed probe may be the application's usual one.
-func (r Result) HasFailed() bool { return r.IsKnown && r.Failure != nil && !r.IsClientError() }
+// HasFailed reports whether the probe is known to have failed. A 4xx response fails the default check where the old side responds below
+// 400, except for a 429, which the probes themselves may have caused.
+func (r Result) HasFailed() bool {
+	status, isClientError := errors.AsType[verdict.ClientError](r.Failure)
+	if isClientError {
+		return r.IsKnown && r.doesOldSucceed && status != http.StatusTooManyRequests
+	}
+	return r.IsKnown && r.Failure != nil
+}
 
-// IsClientError reports whether a guessed probe got a 4xx response.
+// IsClientError reports whether the default check got a 4xx response.
 func (r Result) IsClientError() bool {
 	_, isClientError := errors.AsType[verdict.ClientError](r.Failure)
 	return r.IsKnown && isClientError
@@ -53,6 +64,11 @@ func (r Result) IsClientError() bool {
 
 // Series records the probes of one change. The zero value has none.
 type Series struct {
+	// AcceptsClientErrors means that a 4xx response may be the new side's usual one, because it has served before or is another application.
+	AcceptsClientErrors bool
+
+	doesOldSucceed bool // its last probe that did not fail got a response below 400
+
 	baseline   []Result
 	results    []Result // of the other sides, in the order in which they ended
 	bySide     [sides]tally
@@ -139,6 +155,12 @@ func (s *Series) start(side Side, d *inventory.Droplet, now time.Time) {
 
 func (s *Series) end(r Result) {
 	s.bySide[r.Side].open--
+	if r.isOfOld() {
+		s.compareWith(r)
+	} else {
+		r.doesOldSucceed = s.doesOldSucceed
+	}
+
 	s.lastResult[r.Droplet] = r
 	if r.Side == Baseline {
 		s.baseline = append(s.baseline, r)
@@ -150,6 +172,30 @@ func (s *Series) end(r Result) {
 	}
 	s.results = append(s.results[max(0, len(s.results)+1-maxResults):], r)
 }
+
+// compareWith judges the new side's 4xx responses, also the earlier ones, by the latest result of the old side.
+func (s *Series) compareWith(old Result) {
+	if !old.IsKnown || old.HasFailed() || s.AcceptsClientErrors {
+		return
+	}
+
+	s.doesOldSucceed = old.Failure == nil
+	compared := func(r Result) Result {
+		r.doesOldSucceed = s.doesOldSucceed && !r.isOfOld()
+		return r
+	}
+	for i, r := range s.results {
+		s.results[i] = compared(r)
+	}
+	for droplet, r := range s.lastResult {
+		s.lastResult[droplet] = compared(r)
+	}
+	if n := len(s.results); old.Side == Baseline && n > 0 && s.results[n-1].HasFailed() { // it may not have counted when it ended
+		s.owed = max(s.owed, 1)
+	}
+}
+
+func (r Result) isOfOld() bool { return r.Side == Baseline || r.Side == Old }
 
 func (r Result) counts() verdict.Counts {
 	if !r.IsKnown {

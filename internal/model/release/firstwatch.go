@@ -117,9 +117,9 @@ func (w *FirstWatch) judge(st *inventory.State, p *inventory.Pool, now time.Time
 	e := judge.Evidence{Began: w.began, Probes: probing.Summarize(results), IsProbing: len(results) == 0}
 	failsChecks := rules.HasChecks && len(results) > 0 && results[len(results)-1].HasFailed()
 	if !failsChecks { // otherwise the result must name the check, whatever clients get
-		e.New = judge.Side{Clients: clients, FailingPaths: verdict.FailingPaths(st, p.Name, nil)}
+		e.New = judge.Side{Clients: clients, Neutral: w.clients.Canary.Neutral, FailingPaths: verdict.FailingPaths(st, p.Name, nil)}
 	}
-	if all := e.New.Clients.Since(time.Time{}); all.Failures > 0 && all.Ratio() >= min(judge.FailingRatio, rules.MaxErrorRate) {
+	if all := e.New.Clients.Since(time.Time{}); all.Failures > 0 && all.Ratio() >= judge.FailingRatio {
 		rules.MinTime = max(rules.MinTime, rules.ReadyTime) // one sample may be a burst, or the application may still be starting
 	}
 	return withCounts(judge.Change(e, rules, now), e)
@@ -131,7 +131,7 @@ func withCounts(r judge.Result, e judge.Evidence) judge.Result {
 	isOfProbes := r.Basis == inventory.BasisProbes || r.Basis == inventory.BasisChecks
 	switch {
 	case r.Verdict == judge.Unverified && isOfProbes && e.Probes.Failure != nil:
-		r.Message = fmt.Sprintf("%s, in probes of %s", e.Probes.New.Since(time.Time{}), e.Probes.Failure)
+		r.Message = judge.DescribeProbes(e.Probes.New.Since(time.Time{}), e.Probes.Failure)
 	case r.Verdict == judge.Pending && r.Basis == "" && clients.Failures > 0:
 		r.Message = "more requests, because " + clients.String()
 	}
@@ -198,7 +198,7 @@ func FirstReleaseFix(pool string, basis inventory.Basis) string {
 	case inventory.BasisChecks:
 		return log + ", correct the application or rollout.checks, and apply the file again"
 	case inventory.BasisProbes:
-		return log + "; if clients do not need that URL, set rollout.checks to a path that must work"
+		return log + "; " + DeclareCheck
 	default:
 		return log + ", and deploy a fix"
 	}

@@ -10,11 +10,13 @@ import (
 	"github.com/doproxy/doproxy/internal/model/judge"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/probing"
+	"github.com/doproxy/doproxy/internal/model/timing"
+	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// An application may become ready after its health check passes, as with nginx in front of it. While the old droplets can do the work,
-// a new one therefore stays Booting, and so gets no clients, until it has passed a probe or TimeToBecomeReady is over.
+// While the old droplets pass the pool's check and can do the work, a new one stays Booting, and so gets no clients, until it has passed
+// the check too. Its failures count only after TimeToBecomeReady, because an application may become ready after its health check passes.
 
 // startupState is how far a new droplet that passes its health check is from getting clients.
 type startupState int
@@ -22,6 +24,7 @@ type startupState int
 const (
 	awaitingProbe startupState = iota // it is withheld, and its failed probes do not count yet
 	admitted                          // it may serve, and its failed probes say nothing about the release
+	overdue                           // it is withheld, and its failed probes count
 	letThrough                        // it may serve, although its probes fail
 	neverReady                        // it is withheld until the judge has rejected its release
 )
@@ -32,7 +35,9 @@ type startup struct {
 	deadline time.Time
 }
 
-// TimeToBecomeReady returns for how long failing probes keep clients away from a pool's new droplets. That ends before the rollout stalls.
+func (s startup) isWaiting() bool { return s.state == awaitingProbe || s.state == overdue }
+
+// TimeToBecomeReady returns for how long a pool's new droplets may fail their check. That ends before the rollout stalls.
 func TimeToBecomeReady(p *inventory.Pool) time.Duration {
 	return min(time.Duration(p.RolloutWithDefaults().MinHealthyTime), maxPatience(p))
 }
@@ -43,7 +48,7 @@ func (w *Watch) Withholds(d *inventory.Droplet) bool {
 		return false
 	}
 	s, isKnown := w.startups[d.Name]
-	return isKnown && (s.state == awaitingProbe || s.state == neverReady)
+	return isKnown && (s.isWaiting() || s.state == neverReady)
 }
 
 // observeStartups advances each new droplet that passes its health check and does not serve yet.
@@ -53,7 +58,6 @@ func (w *Watch) observeStartups(st *inventory.State, p *inventory.Pool, now time
 	r := CurrentRollout(st, p)
 	w.observeProbes()
 	mayWithhold := w.mayWithhold(st, p, now)
-	var overdue []string
 	for _, d := range st.PoolDroplets(p.Name) {
 		_, isKnown := w.startups[d.Name]
 		if !isKnown && mayWithhold && isStarting(st, r, d) {
@@ -65,38 +69,67 @@ func (w *Watch) observeStartups(st *inventory.State, p *inventory.Pool, now time
 
 		s := w.startups[d.Name]
 		switch {
-		case w.hasPassedProbe(d), d.Phase != inventory.Booting:
+		case w.hasPassedProbe(d, now), d.Phase != inventory.Booting:
 			s.state = admitted
 		case mayWithhold && now.Before(s.deadline):
 		case !isStarting(st, r, d): // its health check keeps clients away, and its probes count once that passes again
 		case !isUpOnLeader(st, d): // the probes may fail because of the leader's network
 			s.state = admitted
-		default:
+		case !mayWithhold, IsInProgress(r) && IsRollback(st, r):
 			s.state = letThrough
-			overdue = append(overdue, d.Name)
+		default:
+			s.state = overdue
 		}
 		w.startups[d.Name] = s
 	}
-	w.observeProbes()
 
-	if !mayWithhold || len(overdue) == 0 || w.mayClientsDecide() {
+	w.observeProbes()
+	if w.hasStartup(overdue) {
+		w.judgeOverdue(now)
+	}
+}
+
+// judgeOverdue ends the wait of the overdue droplets once there is a result for their probes.
+func (w *Watch) judgeOverdue(now time.Time) {
+	evidence := w.evidence()
+	evidence.Began = w.firstDeadline()
+	rules := w.rules
+	rules.Role = judge.Ahead
+	rules.MinTime = 0
+	result := judge.Change(evidence, rules, now)
+	if result.Verdict == judge.Pending {
 		return
 	}
-	if result := w.judgeWithheld(now); result.Verdict == judge.Bad {
+
+	next := letThrough // the old droplets do no better
+	if result.Verdict == judge.Bad {
+		next = neverReady
 		w.rejection = result
-		for _, name := range overdue {
-			w.startups[name] = startup{state: neverReady}
+	}
+	for name, s := range w.startups {
+		if s.state == overdue {
+			w.startups[name] = startup{state: next, deadline: s.deadline}
 		}
 	}
+}
+
+// firstDeadline returns since when a droplet has been overdue.
+func (w *Watch) firstDeadline() (first time.Time) {
+	for _, s := range w.startups {
+		if s.state == overdue {
+			first = timing.Sooner(first, s.deadline)
+		}
+	}
+	return first
 }
 
 // mayWithhold reports whether clients lose nothing while new droplets wait for a probe.
 func (w *Watch) mayWithhold(st *inventory.State, p *inventory.Pool, now time.Time) bool {
 	r := CurrentRollout(st, p)
 	switch {
-	case IsInProgress(r) && (IsRollback(st, r) || !IsRunning(r)), r.Outage != nil:
+	case IsInProgress(r) && !IsRunning(r), r.Outage != nil:
 		return false
-	case !w.rules.HasChecks && w.haveAllProbesFailed() && w.hasServedClients(): // they do not need the page that the probes request
+	case IsInProgress(r) && IsRollback(st, r) && !w.doOldServeWell(r):
 		return false
 	case !w.probes.PassedBefore() && !w.awaitsBaseline(now), judge.IsDown(w.probes.Old, now):
 		return false
@@ -106,11 +139,10 @@ func (w *Watch) mayWithhold(st *inventory.State, p *inventory.Pool, now time.Tim
 	return w.canCarryLoad(st, p, now)
 }
 
-// hasServedClients reports whether most clients of the new droplets have got a good response. One is not enough, because it may be a
-// monitor's.
-func (w *Watch) hasServedClients() bool {
-	all := w.clients.Subject.Since(time.Time{})
-	return all.Requests-all.Failures > max(1, all.Failures)
+// doOldServeWell reports whether the release that a rollback replaces fails too few requests to page.
+func (w *Watch) doOldServeWell(r *inventory.Rollout) bool {
+	known := float64(r.Errors.OldPercent) / allFail
+	return max(known, w.clients.Baseline.Since(time.Time{}).Ratio()) < verdict.Health.Ratio
 }
 
 // awaitsBaseline reports whether the old droplets may still pass their first probes, as just after a change of leader.
@@ -150,24 +182,10 @@ func isUpOnLeader(st *inventory.State, d *inventory.Droplet) bool {
 }
 
 // hasPassedProbe reports whether a droplet's last probe has not failed. One that cannot be sent, as in maintenance, withholds nothing.
-func (w *Watch) hasPassedProbe(d *inventory.Droplet) bool {
+func (w *Watch) hasPassedProbe(d *inventory.Droplet, now time.Time) bool {
 	last, hasEnded := w.series.LastResult(d.Name)
-	return hasEnded && !w.series.Excuse(last, w.isEnforced).HasFailed()
-}
-
-// mayClientsDecide reports whether a release has served, or clients could show that they do not need the page that doproxy has guessed.
-func (w *Watch) mayClientsDecide() bool {
-	mayDisagree := !w.rules.HasChecks && w.clients.Stable.Requests > 0
-	return w.hasBegun() || mayDisagree
-}
-
-// judgeWithheld judges new droplets that have had only probes.
-func (w *Watch) judgeWithheld(now time.Time) judge.Result {
-	evidence := w.evidence()
-	evidence.Began = w.clients.Since
-	rules := w.rules
-	rules.Role = judge.Ahead
-	return judge.Change(evidence, rules, now)
+	isUncompared := last.IsClientError() && w.probes.Before.Requests == 0 && w.awaitsBaseline(now)
+	return hasEnded && !isUncompared && !w.series.Excuse(last, w.isEnforced).HasFailed()
 }
 
 // isExcused reports whether a probe failed on a droplet that has become ready since, or still may.
@@ -183,7 +201,7 @@ func (w *Watch) isExcused(r probing.Result) bool {
 func (w *Watch) awaitingProbe(st *inventory.State, p *inventory.Pool) (all []*inventory.Droplet) {
 	r := CurrentRollout(st, p)
 	for _, d := range st.PoolDroplets(p.Name) {
-		if w.Withholds(d) && w.startups[d.Name].state == awaitingProbe && isStarting(st, r, d) {
+		if w.Withholds(d) && w.startups[d.Name].isWaiting() && isStarting(st, r, d) {
 			all = append(all, d)
 		}
 	}
@@ -222,7 +240,7 @@ func (w *Watch) startupFailure() (probing.Result, bool) {
 		return probing.Result{}, false
 	}
 	for name, s := range lists.ByKey(w.startups) {
-		if last, _ := w.series.LastResult(name); s.state == awaitingProbe && last.HasFailed() {
+		if last, _ := w.series.LastResult(name); s.isWaiting() && last.HasFailed() {
 			return last, true
 		}
 	}
@@ -238,7 +256,7 @@ func (w *Watch) Conditions(p *inventory.Pool) []inventory.Condition {
 	return []inventory.Condition{{
 		Key: "probe " + p.Name, Type: condition.RolloutAwaitsProbe, Pool: p.Name,
 		Message: fmt.Sprintf("the new droplets of pool %s pass their health check but fail a probe (%s), "+
-			"so the old ones keep all clients for up to %s", p.Name, last.Failure, TimeToBecomeReady(p)),
+			"so the old ones keep all clients; the new ones have %s to pass", p.Name, last.Failure, TimeToBecomeReady(p)),
 		Fix: "wait, and if the application is still starting, make its health check pass only once it is ready",
 	}}
 }

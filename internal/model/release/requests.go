@@ -20,6 +20,9 @@ const (
 	timeToCountTimeouts = time.Minute
 )
 
+// DeclareCheck is the fix for a good change that fails the default check.
+const DeclareCheck = "if clients do not need that page, name one that must work: `rollout: {checks: [{path: /PATH}]}`"
+
 // TimeToFindHangs returns how long a pool's hanging requests can take to become enough failures for a verdict.
 func TimeToFindHangs(p *inventory.Pool) time.Duration {
 	return max(minHangTime, time.Duration(p.Backend.Timeout)+timeToCountTimeouts)
@@ -126,6 +129,9 @@ func (w *Watch) decisionOf(r judge.Result) Decision {
 func (w *Watch) hint(basis inventory.Basis) string {
 	if basis == inventory.BasisChecks && w.probes.Before.Failures > 0 && !w.probes.PassedBefore() {
 		return "; the old droplets fail a check too, so correct rollout.checks if it is wrong"
+	}
+	if basis == inventory.BasisProbes {
+		return w.startupHint() + "; " + DeclareCheck
 	}
 	return w.startupHint()
 }

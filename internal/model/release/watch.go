@@ -93,6 +93,7 @@ func (w *Watch) Observe(st *inventory.State, p *inventory.Pool, now time.Time) *
 	w.isInOutage = r.Outage != nil
 	w.rules = guardRules(p)
 	w.isEnforced = enforcedChecks(st, p, r)
+	w.series.AcceptsClientErrors = IsInProgress(r) && IsRollback(st, r)
 	if IsInProgress(r) { // a replacement for max_age or rebalancing starts only while the pool works
 		w.errorPercent = r.Baseline.ErrorPercent
 	}
@@ -203,6 +204,8 @@ func (w *Watch) evidence() judge.Evidence {
 		Probes:    w.probes,
 		IsProbing: !w.hasProbeResult && w.series.AwaitsNew(),
 	}
+	e.New.Neutral = w.clients.Canary.Neutral
+	e.Old.Neutral = w.clients.Stable.Neutral
 	e.New.FailingPaths = w.failingPaths
 	e.New.Departures = w.clients.SubjectDepartures
 	e.Old.Departures = w.clients.BaselineDepartures

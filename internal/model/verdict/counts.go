@@ -2,6 +2,7 @@ package verdict
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/doproxy/doproxy/fleet/analysis"
 	"github.com/doproxy/doproxy/inventory"
@@ -25,8 +26,10 @@ func WholePool(s inventory.PoolSample) inventory.GenerationSample {
 	if isTCP := s.Requests == 0; isTCP {
 		return inventory.GenerationSample{ConnectErrors: s.ConnectErrors}
 	}
+	ofServers := analysis.Total(s)
 	return inventory.GenerationSample{
-		Requests: s.Requests, ServerErrors: s.ServerErrors, ResponseErrors: s.CutOff, ResponseTimes: analysis.Total(s).ResponseTimes,
+		Requests: s.Requests, ServerErrors: s.ServerErrors, ResponseErrors: s.CutOff,
+		Neutral: ofServers.Neutral, ResponseTimes: ofServers.ResponseTimes,
 	}
 }
 
@@ -55,4 +58,11 @@ func (c Counts) String() string {
 // sample, in which requests stay unfinished after their clients have left.
 func Waiting(totals inventory.GenerationSample, pool inventory.PoolSample) int64 {
 	return max(0, min(totals.Unfinished-totals.Abandoned, int64(pool.InFlight)))
+}
+
+// IsMonitor reports whether a request is for a pool's health path, which says nothing about its pages. The home page is no such path.
+func IsMonitor(target, healthPath string) bool {
+	path, _, _ := strings.Cut(target, "?")
+	health, _, _ := strings.Cut(healthPath, "?")
+	return path == health && len(health) > len("/")
 }

@@ -13,14 +13,8 @@ const (
 	MaxProbeTime    = 3 * MaxProbeSilence
 )
 
-// ErrStalled is the failure of a probe whose response began and then timed out. Samples count such a response as a success, because
-// HAProxy cannot tell it from an idle event stream.
+// ErrStalled is the failure of a probe whose response began and then timed out.
 var ErrStalled = errors.New("the response stalled")
-
-// RedirectLoopError is the failure of a probe whose redirects never end. Samples count each of those responses as a success.
-type RedirectLoopError string
-
-func (e RedirectLoopError) Error() string { return string(e) }
 
 // ClientError is the status of a 4xx response to a probe. It may be the application's usual response, so only a comparison can judge it.
 type ClientError int

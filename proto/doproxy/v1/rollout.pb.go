@@ -135,7 +135,7 @@ type RolloutPolicy struct {
 	Checks []*RolloutCheck `protobuf:"bytes,41,rep,name=checks,proto3" json:"checks,omitempty"`
 	// Percentage of requests, or of a TCP pool's connections, that a change may fail: at least 1% and
 	// below 100%. Omitting it keeps the current value. Not for workers.
-	// Default: 25%.
+	// Default: 5%.
 	MaxErrorRate string `protobuf:"bytes,42,opt,name=max_error_rate,json=maxErrorRate,proto3" json:"max_error_rate,omitempty"`
 	// How long replaced droplets are kept, so that a rollback needs no boot. 0s deletes them immediately.
 	// Values: 0s to 24h. Default: 10m with a container, otherwise 0s.
