@@ -51,6 +51,23 @@ func (w *Watch) Withholds(d *inventory.Droplet) bool {
 	return isKnown && (s.isWaiting() || s.state == neverReady)
 }
 
+// IsLeftUnchecked reports whether a booting droplet must not serve, because its rollout was superseded or paused before it had passed its
+// check, and the others can do the work.
+func IsLeftUnchecked(st *inventory.State, p *inventory.Pool, d *inventory.Droplet) bool {
+	r := CurrentRollout(st, p)
+	switch {
+	case !IsInProgress(r), p.Worker, p.RolloutWithDefaults().Guard == inventory.ActionNone, r.SkipsGuard:
+		return false
+	case hasServed(d), d.Adopted, hasStableTemplate(st, r, d):
+		return false
+	case r.IsStableBroken, r.Baseline.IsDown: // it may be the fix
+		return false
+	case IsNew(st, r, d) && (r.Paused == nil || !r.Proven.IsZero() || IsRollback(st, r)):
+		return false
+	}
+	return countWorking(st, p) >= max(1, min(p.Desired, st.StableDesired(p)))
+}
+
 // observeStartups advances each new droplet that passes its health check and does not serve yet.
 func (w *Watch) observeStartups(st *inventory.State, p *inventory.Pool, now time.Time) {
 	maps.DeleteFunc(w.startups, func(name string, _ startup) bool { return st.Droplets.Get(name) == nil })
@@ -157,15 +174,17 @@ func (w *Watch) canCarryLoad(st *inventory.State, p *inventory.Pool, now time.Ti
 	if w.clients.Baseline.Since(now.Add(-firstEvidence)).Failures == 0 {
 		needed = min(needed, w.size)
 	}
+	return countWorking(st, p) >= max(1, needed)
+}
 
+func countWorking(st *inventory.State, p *inventory.Pool) (working int) {
 	latest, old := reachable(st, p)
-	working := 0
 	for _, d := range slices.Concat(latest, old) {
 		if d.Phase == inventory.Serving && !d.IsEjected() {
 			working++
 		}
 	}
-	return working >= max(1, needed)
+	return working
 }
 
 // isStarting reports whether a new droplet does not serve yet, and passes its health check on some node.
