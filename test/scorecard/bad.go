@@ -84,6 +84,7 @@ func badReleases() []*Situation {
 	}
 	for _, s := range all {
 		s.IsBad = true
+		s.FailsCheck = slices.Contains(brokenHomePages, s.Name)
 	}
 	return all
 }

@@ -14,6 +14,7 @@ func checkedSituations(unchecked []*Situation) (all []*Situation) {
 		}
 		checked := *s
 		checked.Name += withCheck
+		checked.BreaksOnlyHome = false
 		checked.Rollout = keys(s.Rollout, "checks: [{path: /api/orders, status: 200-299}]")
 		all = append(all, &checked)
 	}

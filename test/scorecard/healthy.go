@@ -25,9 +25,18 @@ func healthySites() []*Situation {
 		{Name: "home page is 404", Kinds: changes, Both: both(Rule{Path: "/", Status: 404}), Mix: api},
 		{Name: "home page is 401", Kinds: changes, Both: both(Rule{Path: "/", Status: 401}), Mix: api},
 		{Name: "home page moves", Kinds: releases, New: with(Rule{Path: "/", Location: "/welcome"})},
-		{Name: "home page is removed", Kinds: replacements, New: with(Rule{Path: "/", Status: 404}), Mix: api},
-		{Name: "unused home page always gives 500", Kinds: changes, Both: both(Rule{Path: "/", Status: 500}), Mix: api},
-		{Name: "unused home page begins to give 500", Kinds: replacements, New: with(Rule{Path: "/", Status: 500}), Mix: api},
+		{
+			Name: "home page is removed", Kinds: replacements, BreaksOnlyHome: true,
+			New: with(Rule{Path: "/", Status: 404}), Mix: api,
+		},
+		{
+			Name: "unused home page always gives 500", Kinds: changes, BreaksOnlyHome: true,
+			Both: both(Rule{Path: "/", Status: 500}), Mix: api,
+		},
+		{
+			Name: "unused home page begins to give 500", Kinds: replacements, BreaksOnlyHome: true,
+			New: with(Rule{Path: "/", Status: 500}), Mix: api,
+		},
 		{Name: "one path always gives 500", Kinds: liveChanges, Both: both(Rule{Path: "/items", Status: 500})},
 		{Name: "old side fails too", Kinds: liveChanges, Both: both(Rule{Status: 500, Share: 0.7})},
 		{Name: "fix during an outage", Kinds: replacements, Old: with(Rule{Status: 500})},

@@ -12,8 +12,12 @@ var (
 		"one path always gives 500", "old side fails too", "scanner whose every fourth request gets 500", "intentional 503 to a poller",
 		"open page with a broken widget",
 	}
+	// brokenHomePages are the bad releases that fail the default check from their start.
+	brokenHomePages = slices.Concat(clientErrors, brokenRedirects, []string{
+		"all 500", "all hang", "all 500, a crawler gets 404", "all 500, a monitor gets 200",
+	})
 	// unusedHomePages are the good changes after which the probed page fails, and no client requests it.
-	unusedHomePages = []string{"unused home page always gives 500", "unused home page begins to give 500"}
+	unusedHomePages = []string{"home page is removed", "unused home page always gives 500", "unused home page begins to give 500"}
 	// clientErrors are the bad releases that respond with 4xx.
 	clientErrors = []string{"all 404", "all 400 for the host name"}
 	// brokenAPIs are the bad changes after which the home page still responds.
@@ -28,18 +32,7 @@ var (
 )
 
 // KnownMistakes are the rows that the judges get wrong. The first entry that allows a mistake counts it.
-var KnownMistakes = slices.Concat(knownUndone, knownKept, knownPages, []KnownMistake{
-	{
-		Mistake: Kept, Reason: "Clients outweigh the default check, the limit is 25%, and a rollout that has completed is final.",
-		Situations: []string{
-			"all 500, a crawler gets 404", "all 500, a monitor gets 200", "linked web pool gives 500", "20% give 500", "leaks connections slowly",
-		},
-	},
-	{
-		Mistake: Undone, Situations: []string{"open tabs of the old release"},
-		Reason: "Open tabs reach the new release.",
-	},
-})
+var KnownMistakes = slices.Concat(knownUndone, knownKept, knownPages)
 
 var knownUndone = []KnownMistake{
 	{

@@ -62,7 +62,9 @@ type KnownMistake struct {
 	Situations []string
 	Kinds      []Kind
 	Rates      []float64
-	Reason     string
+	// Max is how many runs of one seed may have the mistake, in the mean over the seeds.
+	Max    int
+	Reason string
 }
 
 func selects[T comparable](list []T, value T) bool {

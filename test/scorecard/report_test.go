@@ -95,9 +95,14 @@ func (r *report) markdown(situations []*Situation) string {
 
 	var b strings.Builder
 	r.writeTable(&b, "Situation | Change | Requests/s", func(run Run) string { return fmt.Sprintf("%s | %s | %g", run.Name, run.Kind, run.Rate) })
-	r.writeTable(&b, "Change", func(run Run) string { return string(run.Kind) })
+	r.writeTable(&b, "Change", func(run Run) string {
+		if run.BreaksOnlyHome {
+			return "only the home page fails"
+		}
+		return string(run.Kind)
+	})
 	r.writeTable(&b, "Deploys at requests/s", func(run Run) string {
-		if run.Kind != Deploy {
+		if run.Kind != Deploy || run.BreaksOnlyHome {
 			return ""
 		}
 		return fmt.Sprint(run.Rate)
@@ -127,15 +132,20 @@ func (r *report) writeTable(b *strings.Builder, heading string, labelOf func(Run
 	b.WriteString("\n")
 }
 
-// writeMistakes writes how often each known mistake occurred. One that no longer does may be ready for removal.
-func (r *report) writeMistakes(b *strings.Builder) {
+// countMistakes returns how often each known mistake occurred. The key nil has the others.
+func (r *report) countMistakes() map[*KnownMistake]int {
 	counts := map[*KnownMistake]int{}
 	for _, o := range r.outcomes {
 		for _, m := range o.run.Mistakes(o.result) {
 			counts[o.run.Excuse(m)]++
 		}
 	}
+	return counts
+}
 
+// writeMistakes writes how often each known mistake occurred. One that no longer does may be ready for removal.
+func (r *report) writeMistakes(b *strings.Builder) {
+	counts := r.countMistakes()
 	b.WriteString("| Mistake | Runs | Reason |\n| --- | --- | --- |\n")
 	for i := range KnownMistakes {
 		known := &KnownMistakes[i]

@@ -43,6 +43,9 @@ func check(t *testing.T, run Run) Result {
 	if result.OpenProbes > 1 {
 		t.Errorf("a droplet had %d open probes, want at most 1", result.OpenProbes)
 	}
+	if run.FailsCheck && slices.Contains(rollouts, run.Kind) && result.Traffic.Failed > 0 {
+		t.Errorf("%d requests failed on a release that never passed its check, want none", result.Traffic.Failed)
+	}
 	for _, m := range run.Mistakes(result) {
 		if run.Excuse(m) == nil {
 			t.Errorf("got the mistake %q, want none: %+v", m, result)
@@ -99,7 +102,10 @@ func runsOf(s *Situation) (runs []Run) {
 func TestScorecard(t *testing.T) {
 	situations := Situations()
 	var results report
-	t.Cleanup(func() { writeTables(t, results.markdown(situations)) })
+	t.Cleanup(func() {
+		writeTables(t, results.markdown(situations))
+		checkCounts(t, results.countMistakes())
+	})
 
 	for _, s := range situations {
 		t.Run(s.Name, func(t *testing.T) {
@@ -111,6 +117,18 @@ func TestScorecard(t *testing.T) {
 				})
 			}
 		})
+	}
+}
+
+// checkCounts fails the test if a known mistake has become more frequent.
+func checkCounts(t *testing.T, counts map[*KnownMistake]int) {
+	for known, got := range counts {
+		if known == nil { // each of those runs has failed already
+			continue
+		}
+		if limit := known.Max * int(*seedCount); got > limit {
+			t.Errorf("got the mistake %q in %d runs, want at most %d: %s", known.Mistake, got, limit, known.Reason)
+		}
 	}
 }
 
@@ -146,8 +164,8 @@ func TestTablesAreConsistent(t *testing.T) {
 	}
 
 	for _, known := range KnownMistakes {
-		if known.Reason == "" {
-			t.Errorf("the known mistake %+v has no reason", known)
+		if known.Reason == "" || known.Max == 0 {
+			t.Errorf("the known mistake %+v lacks its reason or its count", known)
 		}
 		for _, name := range known.Situations {
 			if !slices.Contains(names, name) {

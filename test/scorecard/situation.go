@@ -59,6 +59,10 @@ type Situation struct {
 	Name string
 	// IsBad means that the change must be stopped. With NoChange, it means that the site has an outage.
 	IsBad bool
+	// BreaksOnlyHome means that the change is good, although the page of the default check fails. The totals list such rows apart.
+	BreaksOnlyHome bool
+	// FailsCheck means that the new release fails its check from the start, so that no client may reach it in a rollout.
+	FailsCheck bool
 	// HasQueueOutage means that the workers cannot work for minutes, which must page although no request fails.
 	HasQueueOutage bool
 	Kinds          []Kind

@@ -120,7 +120,7 @@ func (t trial) weighSuccesses() Result {
 			probes.Requests, t.Probes.ClientError)
 		return Result{Verdict: Verified, Basis: inventory.BasisClientErrors, Message: message}
 	case doProbesPass:
-		return Result{Verdict: Verified, Basis: inventory.BasisProbes, Message: fmt.Sprintf("%d of %d probes failed", probes.Failures, probes.Requests)}
+		return Result{Verdict: Verified, Basis: inventory.BasisProbes, Message: probes.String()}
 	case t.Probes.Failure != nil:
 		return Result{Basis: t.probeBasis(), Message: fmt.Sprintf("it got too few requests, and probes failed (%s)", t.Probes.Failure)}
 	case t.Probes.Excused != nil:

@@ -121,7 +121,7 @@ func TestResultNamesItsBasis(t *testing.T) {
 		"clients":       {change{Evidence: Evidence{New: works, Probes: passing}}, inventory.BasisClients, "0 of 300"},
 		"probes":        {change{Evidence: Evidence{Probes: passing}}, inventory.BasisProbes, "0 of 9"},
 		"client errors": {change{Evidence: Evidence{Probes: notFound}}, inventory.BasisClientErrors, "rollout.checks"},
-		"only 4xx":      {change{Evidence: Evidence{New: crawled, Probes: passing}}, inventory.BasisProbes, "0 of 9 probes"},
+		"only 4xx":      {change{Evidence: Evidence{New: crawled, Probes: passing}}, inventory.BasisProbes, "0 of 9"},
 		"failing paths": {change{Evidence: Evidence{New: brokenAPI, Old: works}}, inventory.BasisClients, "/api/orders"},
 	} {
 		got := tc.judge()
