@@ -35,7 +35,7 @@ func TestNewCheckRunsWithoutARollout(t *testing.T) {
 				before := s.servers()
 				apply := s.applying(checking("/orders"))
 				for range 2 {
-					output := s.expect(4, apply, "fails a declared check", "/orders", "requests failed")
+					output := s.expect(4, apply, "fails a declared check", "/orders", "probes failed")
 					s.wantNone(output, "Success")
 					s.wantLines(output, `shop: waiting up to \w+ for the declared checks`, 1)
 				}
