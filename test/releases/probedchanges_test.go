@@ -64,7 +64,7 @@ func TestBlockedRouteMovesAfterARepair(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			run(t, shop("desired: 1"), func(s site) {
 				s.script("next", "v2", failsAll)
-				s.expect(4, s.moveToNext(), "stay with pool shop", "GET http://shop.test/orders: status 500", "set rollout.checks")
+				s.expect(4, s.moveToNext(), "stay with pool shop", "GET http://shop.test/orders: status 500", "rollout: {checks: [{path: /PATH}]}")
 
 				repair(s)
 				s.expect(0, s.moveToNext())
