@@ -8,6 +8,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
+	"github.com/doproxy/doproxy/internal/model/running"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/scalein"
 )
@@ -197,6 +198,33 @@ func TestCopyFromBeforeTheCreate(t *testing.T) {
 		d := Plan(s.Input).Groups[0].Writes[0].Droplet
 		if d.ID != 1001 || d.Image != image || d.Adopted != isAdopted || (d.TemplateHash == s.pool.Template.Hash()) == isAdopted {
 			t.Errorf("%s: on record is %+v", image, d)
+		}
+	}
+}
+
+// TestCopyFromBeforeTheCreateOfAnotherRelease: the releases have the same region, size and image, so only the label tells them apart.
+func TestCopyFromBeforeTheCreateOfAnotherRelease(t *testing.T) {
+	for tag, isStored := range map[string]bool{"stored": true, "unknown": false} {
+		s := newScene(inventory.Requested)
+		s.unmade(time.Time{})
+		s.State.ListedAt = s.d.Mod
+		earlier := &inventory.Generation{Pool: "web", Number: 1, Template: s.pool.Template}
+		earlier.Template.Tags = []string{"stored"}
+		s.State.Generations.Set(inventory.GenerationName("web", 1), earlier)
+
+		actual := s.pool.Template
+		actual.Tags = []string{tag}
+		label := running.LabelOf(actual).String()
+		s.also(cloud.Droplet{Droplet: inventory.Droplet{Name: "web-1", Pool: "web", ID: 1001, Release: label}})
+
+		type origin struct{ Hash, Release string }
+		want := origin{Release: label}
+		if isStored {
+			want = origin{Hash: actual.Hash()}
+		}
+		d := Plan(s.Input).Groups[0].Writes[0].Droplet
+		if got := (origin{d.TemplateHash, d.Release}); got != want {
+			t.Errorf("%s release: got %+v, want %+v", tag, got, want)
 		}
 	}
 }

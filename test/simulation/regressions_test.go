@@ -104,6 +104,12 @@ var regressions = []regression{
 	{"broken_upgrade_stays", 3003604, "upgrades", []edit{
 		{"internal/install/upgrade/installer.go", "case !state.Unfinished:", "case true:"},
 	}},
+	{"adopted_droplet_proves_another_release", 20270108101, "neighbors,releases,tags,linked", []edit{
+		{"internal/model/release/group.go", "!slices.Contains(diverged, d)", "len(diverged) >= 0"},
+	}},
+	{"restored_record_names_another_release", 20270108010, "balancers,variants,errors,networks", []edit{
+		{"fleet/internal/capacity/variants.go", "agrees(c.Release, running", `agrees("", running`},
+	}},
 	{"balancer_is_deleted_with_its_ip", 3003702, "balancers", []edit{
 		{"internal/controller/balancers/choose.go", "toRemove, inventory.MachineDraining", "toRemove, inventory.MachineDeleting"},
 		{"internal/controller/balancers/remove.go", "member != nil && member.Drained.IsZero()", "false"},
@@ -112,7 +118,8 @@ var regressions = []regression{
 
 // directTests names the test in package fleet for each regression that 300 seeds miss.
 var directTests = map[string]string{
-	"last_serving_droplet_leaves": "TestLastHeldServerStays",
+	"last_serving_droplet_leaves":           "TestLastHeldServerStays",
+	"restored_record_names_another_release": "TestCopyFromBeforeTheCreateOfAnotherRelease",
 }
 
 // TestRegressions: each fault that is put back is found. Without -regressions it checks only that they can be put back.

@@ -1,7 +1,6 @@
 package capacity
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"github.com/doproxy/doproxy/fleet/internal/text"
 	"github.com/doproxy/doproxy/fleet/placement"
 	"github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/model/running"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -182,17 +182,32 @@ func (gr *grower) reportNoVariant() {
 		text.Plural(gr.blocked.forVariant, "waits", "wait"), gr.blocked.noVariant)).Fix = fix
 }
 
-// RecoverVariant corrects a record that was backed up before its create call chose the final variant. A droplet that matches no variant
-// counts as adopted.
+// RecoverVariant corrects a record that was backed up before its create call chose the final generation and variant. A droplet that matches
+// no variant of a stored generation counts as adopted.
 func RecoverVariant(p *draft.Pool, d *inventory.Droplet, c *cloud.Droplet) {
-	generation, whole := p.GenerationOf(d)
-	variants := p.VariantsOf(generation, &whole)
-	for i := range variants {
-		if v := &variants[i]; cmp.Or(c.Region, v.Region) == v.Region && cmp.Or(c.Size, v.Size) == v.Size && cmp.Or(c.Image, v.Image) == v.Image {
-			recordVariant(p, d, generation, v, variants)
+	recoverFrom := func(generation int64, whole inventory.Template) bool {
+		variants := p.VariantsOf(generation, &whole)
+		i := slices.IndexFunc(variants, func(v draft.Variant) bool { return isOfVariant(c, &v) })
+		if i >= 0 {
+			recordVariant(p, d, generation, &variants[i], variants)
+		}
+		return i >= 0
+	}
+	if recoverFrom(p.GenerationOf(d)) {
+		return
+	}
+	for _, g := range p.View.State.PoolGenerations(p.Name()) {
+		if c.Release != "" && recoverFrom(g.Number, g.Template) { // only its label can show that it has another generation
 			return
 		}
 	}
 	d.Generation, d.Variant, d.TemplateHash, d.Adopted = 0, "", "", true
 	d.Region, d.Size, d.Image, d.Release = c.Region, c.Size, c.Image, c.Release
+}
+
+// isOfVariant reports whether all that the cloud says about a droplet agrees with a variant.
+func isOfVariant(c *cloud.Droplet, v *draft.Variant) bool {
+	agrees := func(got, want string) bool { return got == "" || got == want }
+	isSameMachine := agrees(c.Region, v.Region) && agrees(c.Size, v.Size) && agrees(c.Image, v.Image)
+	return isSameMachine && agrees(c.Release, running.LabelOf(v.Template).String())
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/model/running"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -166,11 +167,19 @@ func yieldsToSource(st *inventory.State, p *inventory.Pool) bool {
 func hasServedRelease(st *inventory.State, source *inventory.Pool) bool {
 	r := CurrentRollout(st, source)
 	if StateOf(st, source) == Complete { // a rollout with nothing to replace is complete before any droplet serves
-		isServing := func(d *inventory.Droplet) bool { return d.Phase == inventory.Serving }
-		return !r.Proven.IsZero() || slices.ContainsFunc(st.PoolDroplets(source.Name), isServing)
+		return !r.Proven.IsZero() || servesOwnRelease(st, source)
 	}
 	if isStableRelease(st, source, source.Template.Container) {
 		return true
 	}
 	return !r.Proven.IsZero() && r.Outage == nil
+}
+
+// servesOwnRelease reports whether a droplet serves that is not known to run another release than its pool's. A rollout completes without
+// replacing such droplets if their records are lost meanwhile.
+func servesOwnRelease(st *inventory.State, p *inventory.Pool) bool {
+	diverged := running.Compare(st, p).Diverged
+	return slices.ContainsFunc(st.PoolDroplets(p.Name), func(d *inventory.Droplet) bool {
+		return d.Phase == inventory.Serving && !slices.Contains(diverged, d)
+	})
 }
