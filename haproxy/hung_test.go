@@ -11,6 +11,7 @@ import (
 
 	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/internal/testutil/rerun"
+	"github.com/doproxy/doproxy/inventory"
 )
 
 // TestOverloadedAppKeepsItsRequests: an application that misses its health checks while it works off a backlog is not hung.
@@ -70,4 +71,76 @@ func TestOverloadedAppKeepsItsRequests(t *testing.T) {
 		rerun.Forbid(t, rerun.FailedRequest)
 		t.Errorf("%d of %d requests failed", failed.Load(), backlog)
 	}
+}
+
+// TestSlowRequestGetsItsTimeout: a request that occupies the only thread fails the checks, and is still within the pool's timeout.
+//
+//test:tier full (slow)
+func TestSlowRequestGetsItsTimeout(t *testing.T) {
+	t.Parallel()
+	for name, configure := range map[string]func(*haproxy.Backend){
+		"of the pool": func(b *haproxy.Backend) { b.TimeoutServer = time.Hour },
+		"of a rule": func(b *haproxy.Backend) {
+			b.Options.Rules = []inventory.Rule{{Path: "/slow", Timeout: inventory.Duration(time.Hour)}}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			if err := sendSlowRequest(t, configure); err != nil {
+				t.Errorf("got %v, want the response", err)
+			}
+		})
+	}
+}
+
+// sendSlowRequest returns the result of a request that blocks its server for longer than a hung one keeps its requests by default.
+func sendSlowRequest(t *testing.T, configure func(*haproxy.Backend)) (err error) {
+	var thread sync.Mutex
+	arrived, finish := make(chan struct{}), make(chan struct{})
+	a := newHandlerApp(t, "www-1", false, false, func(_ http.ResponseWriter, req *http.Request) {
+		thread.Lock()
+		defer thread.Unlock()
+		if req.URL.Path != "/slow" {
+			return
+		}
+		close(arrived)
+		select {
+		case <-finish:
+		case <-t.Context().Done():
+		}
+	})
+	r := newWatchfulRig(t)
+	r.cfg.Timeouts.Check = time.Second
+	web := &r.cfg.Backends[0]
+	web.CheckInter, web.Servers = 500*time.Millisecond, []haproxy.Server{a.server(100)}
+	configure(web)
+	r.start()
+	r.apply()
+	r.answers("")
+
+	var client sync.WaitGroup
+	client.Go(func() {
+		res, failure := (&http.Client{}).Get("http://" + r.front + "/slow")
+		if err = failure; err == nil && res.Body.Close() == nil && res.StatusCode != http.StatusOK {
+			err = fmt.Errorf("status %d", res.StatusCode)
+		}
+	})
+	<-arrived
+	web.Servers = append(web.Servers, newApp(t, "www-2").server(100))
+	r.apply()
+	r.eventually("the busy server to be down", func() error {
+		if h := r.health("web/www-1"); h.Status != "DOWN" {
+			return fmt.Errorf("got %+v", h)
+		}
+		return nil
+	})
+	r.answers("www-2")
+
+	const pastDefaultCut = 4 * time.Second
+	for down := r.nextSample().At; r.sync.Sample().Complete.Sub(down) < pastDefaultCut; {
+		r.awaitRounds()
+	}
+	close(finish)
+	client.Wait()
+	return err
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/inventory"
 )
 
 // The status that an application answers a health check with says more than that it is wrong.
@@ -70,6 +71,42 @@ func TestStatusIsKeptWhileACheckRuns(t *testing.T) {
 				}
 				if got := checks.Load(); got < last {
 					return fmt.Errorf("got %d checks, want %d", got, last)
+				}
+				return nil
+			})
+		})
+	}
+}
+
+func TestRateLimitedCheckKeepsServerUp(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		healthStatus string
+		status       int
+		wantCheck    string
+	}{
+		"429 by default":         {"", http.StatusTooManyRequests, "L7OK"},
+		"another 4xx":            {"", http.StatusForbidden, "L7STS/403"},
+		"429 with health_status": {"200-399", http.StatusTooManyRequests, "L7STS/429"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var isLimited atomic.Bool
+			r := newWatchfulRig(t)
+			r.serveHandler(func(w http.ResponseWriter, req *http.Request) {
+				if req.URL.Path == "/" && isLimited.Load() {
+					w.WriteHeader(test.status)
+				}
+			}, inventory.Backend{HealthStatus: test.healthStatus})
+
+			isLimited.Store(true)
+			wantUp := test.wantCheck == "L7OK"
+			r.eventually("the check's result", func() error {
+				if h := r.health("web/www-1"); h.Check != test.wantCheck || h.IsRateLimited != wantUp {
+					return fmt.Errorf("got %+v, want %s", h, test.wantCheck)
+				}
+				if _, err := r.get("/x"); (err == nil) != wantUp {
+					return fmt.Errorf("a client got %v, want a response: %t", err, wantUp)
 				}
 				return nil
 			})

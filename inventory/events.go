@@ -40,6 +40,7 @@ const (
 	EventPoolErrors          EventType = "pool.errors"
 	EventPoolRecoveryUnknown EventType = "pool.recovery_unknown"
 	EventPoolDegraded        EventType = "pool.degraded"
+	EventCheckRateLimited    EventType = "pool.check_rate_limited"
 	EventCheckRedirected     EventType = "pool.check_redirected"
 	EventPoolEmpty           EventType = "pool.empty"
 	EventPoolMaintenance     EventType = "pool.maintenance"

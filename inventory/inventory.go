@@ -319,6 +319,8 @@ type Node struct {
 	RegionLatencies map[string]map[string]Duration `json:"region_latencies,omitempty"`
 	// RedirectedChecks are the pools in which every passing health check is a redirect.
 	RedirectedChecks []string `json:"redirected_checks,omitempty"`
+	// RateLimitedChecks are the pools in which a health check has lately passed with status 429.
+	RateLimitedChecks []string `json:"rate_limited_checks,omitempty"`
 	// VariantFigures is how a droplet of each variant answers this node's requests, by pool and variant, for pools with more than
 	// one. Variants that get few requests are left out. It is written anew when it has changed by much.
 	VariantFigures map[string]map[string]VariantFigures `json:"variant_figures,omitempty"`

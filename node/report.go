@@ -357,6 +357,7 @@ type dropletReport struct {
 	latencies regionLatencies
 	variants  variantMeter
 	redirects redirectedChecks
+	limited   rateLimitedChecks
 	binds     bindReport
 }
 
@@ -398,6 +399,7 @@ func (r *Reporter) report(state *inventory.State, f *facts, droplets *dropletRep
 	n.Seen, n.InterfaceIPs = droplets.seen, droplets.binds.addresses
 	n.Uplink.Restarting = f.restartingPeers
 	n.RedirectedChecks = droplets.redirects.update(state, f.sample)
+	n.RateLimitedChecks = droplets.limited.update(f.sample)
 	if status.RejectedItems != "" {
 		n.RejectedItems, n.OthersApplied = strings.Fields(status.RejectedItems), inventory.Revision(status.OthersApplied)
 	}

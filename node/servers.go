@@ -63,7 +63,7 @@ func (s *serverStates) read(st *inventory.State, droplets []*inventory.Droplet, 
 			d.Phase == inventory.Booting && !d.PrivateIPv4.IsValid() && !d.PublicIPv4.IsValid() {
 			continue
 		}
-		h, _ := sample.Server(d.Pool, haproxy.ServerName(d.ID))
+		h := healthOfDroplet(st, d, sample)
 		state := inventory.ServerState{
 			Health: healthOf(h), Sessions: h.Sessions + h.Queue, Replaced: h.Replaced + sample.Unseen, Check: h.Check,
 			IsUsed: d.Phase == inventory.Draining && h.Up && h.Weight > 0,

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -31,6 +32,7 @@ type Row struct {
 	Status, Check string
 	CheckTime     time.Duration // that the last check took, in whole milliseconds
 	IsRedirected  bool          // the last check passed with a 3xx status
+	IsRateLimited bool          // the last check passed with status 429
 	IsRefused     bool          // the last check reached the machine, and found the port closed
 	IsFull        bool          // a frontend is at its own maxconn
 	// Sessions are now: the connections of a frontend, and the requests of a backend, those that wait for a server
@@ -51,6 +53,8 @@ type Totals struct {
 	ClientErrors int64
 	// ServerErrors are answers of 500 and above. Those that HAProxy gives itself count for the backend alone.
 	ServerErrors int64
+	// StaleErrors are those of a server's ServerErrors that stale tabs got. Only HAProxy's log has them.
+	StaleErrors int64
 	// ConnectErrors are tries that did not reach a server. Those after which another try was made count for the server alone.
 	ConnectErrors int64
 	// ResponseErrors are answers that a server did not give, not in time, or not whole ("eresp").
@@ -225,6 +229,7 @@ func (r *StatsReader) readRow(row *Row) {
 		Usable: figure(columnActive) + figure(columnBackup),
 	}
 	row.IsRedirected = row.Check == "L7OK" && check.code/100 == 3
+	row.IsRateLimited = row.Check == "L7OK" && check.code == http.StatusTooManyRequests
 	row.IsRefused = check.isRefused
 	if row.Kind == FrontendRow && len(r.fields[columnSessionLimit]) > 0 {
 		row.IsFull = row.Sessions >= figure(columnSessionLimit)

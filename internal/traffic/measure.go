@@ -64,6 +64,7 @@ func increase(last, now haproxy.TrafficCounts) haproxy.TrafficCounts {
 		ClientErrors: max(0, now.ClientErrors-last.ClientErrors), ServerErrors: max(0, now.ServerErrors-last.ServerErrors),
 		Responses: max(0, now.Responses-last.Responses), CutOff: max(0, now.CutOff-last.CutOff),
 		FailedTries: max(0, now.FailedTries-last.FailedTries), RouteChecks: max(0, now.RouteChecks-last.RouteChecks),
+		StaleErrors: max(0, now.StaleErrors-last.StaleErrors),
 	}
 }
 

@@ -54,7 +54,7 @@ func (o *outcomes) addPools(p *Period, last, now *haproxy.Traffic, before, state
 		// Only a server's response is a success, so denials, redirects and requests in progress are neutral. So are route checks, whose
 		// outcome is not known here.
 		responses := max(0, app.Responses-app.ServerErrors-app.CutOff)
-		failed := app.ServerErrors + app.CutOff + proxyFailures
+		failed := app.ServerErrors - app.StaleErrors + app.CutOff + proxyFailures
 		checks := w.openChecks + all.RouteChecks
 		if now.Pools[name].EndsRouteChecks {
 			checks = 0
@@ -119,7 +119,9 @@ func (o *outcomes) addServers(last, now *haproxy.Traffic) {
 	o.servers = map[string]verdict.Window{}
 	for key, total := range now.Servers {
 		c := increase(last.Servers[key], total)
-		counts := verdict.Counts{Requests: c.Responses + c.FailedTries, Failures: c.ServerErrors + c.CutOff + c.FailedTries}
+		counts := verdict.Counts{
+			Requests: c.Responses - c.StaleErrors + c.FailedTries, Failures: c.ServerErrors - c.StaleErrors + c.CutOff + c.FailedTries,
+		}
 		if counts.Failures == 0 && known[key] == nil {
 			continue
 		}

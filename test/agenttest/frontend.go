@@ -23,7 +23,7 @@ var (
 
 // Frontend is where clients enter a node's HAProxy. It implements http.RoundTripper, and is closer to the real one than HAProxy.Get: it
 // follows routes, splits, weights and slow start, enforces the pool's timeout, logs abandoned requests, and holds a server's session
-// until the response's body is closed. It enforces no limits or access rules, and ignores cookies.
+// until the response's body is closed. It enforces no limits or access rules, and of the cookies it knows only that of stale tabs.
 type Frontend struct {
 	node *Node
 
@@ -207,6 +207,9 @@ func (h *HAProxy) tryServer(s *server, r *http.Request, timeout time.Duration) (
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	s.countAnswer(time.Since(began), err)
+	if response != nil {
+		h.followTab(s, r, response)
+	}
 	return response, err
 }
 

@@ -45,7 +45,8 @@ type HAProxy struct {
 	// monitored are the successes of health paths since then.
 	monitored map[string]int64
 
-	clientAddress string // see SetClientAddress
+	tabs          map[string]*tabs // by pool
+	clientAddress string           // see SetClientAddress
 
 	sampled     map[string]haproxy.ServerHealth // the last sample; nil since the servers were changed
 	errorShares map[string]float64              // see SetErrorShare; nil: nobody called it
@@ -60,25 +61,36 @@ type HAProxy struct {
 
 // server is what HAProxy knows of one server. It is guarded by HAProxy.mu.
 type server struct {
-	pool      string // never changed, as is the address
-	address   string // with the port
-	name      string
-	hostname  string
-	target    checkTarget
-	health    haproxy.ServerHealth
-	sampled   haproxy.ServerHealth // health at the last sample
-	failures  int                  // of checks in a row
-	interval  time.Duration
-	nextCheck time.Time
-	isNew     bool // it gets no requests before its first check has ended
-	counts    runtime.Totals
-	times     inventory.ResponseTimes // since the last sample of the pool's generations
-	checks    checkState              // only with Options.RealisticChecks
-	share     share                   // only for requests of a Frontend
+	pool       string // never changed, as is the address
+	address    string // with the port
+	name       string
+	hostname   string
+	target     checkTarget
+	health     haproxy.ServerHealth
+	sampled    haproxy.ServerHealth // health at the last sample
+	generation int64
+	failures   int // of checks in a row
+	interval   time.Duration
+	nextCheck  time.Time
+	isNew      bool // it gets no requests before its first check has ended
+	counts     runtime.Totals
+	times      inventory.ResponseTimes // since the last sample of the pool's generations
+	checks     checkState              // only with Options.RealisticChecks
+	share      share                   // only for requests of a Frontend
 }
 
 // checkTarget is what a health check requests.
-type checkTarget struct{ url, host string }
+type checkTarget struct {
+	url, host string
+	// acceptsRateLimit means that status 429 passes. No other status from 400 does.
+	acceptsRateLimit bool
+}
+
+// isRateLimited reports whether a check that ended with err passes with status 429.
+func (t checkTarget) isRateLimited(err error) bool {
+	status, _ := statusOf(err)
+	return t.acceptsRateLimit && status == http.StatusTooManyRequests
+}
 
 const (
 	checkInterval = 2 * time.Second
@@ -91,6 +103,7 @@ func newHAProxy(client http.RoundTripper, sim *dosim.Sim) *HAProxy {
 		monitored: map[string]int64{},
 		client:    client, sim: sim,
 		servers: map[string]*server{}, busy: map[string]*server{}, loads: map[string]*load{}, cut: map[string]bool{},
+		tabs: map[string]*tabs{},
 	}
 }
 
@@ -310,8 +323,9 @@ func (h *HAProxy) apply(cfg haproxy.Config) error {
 				known = &server{pool: b.Name, name: s.Name, address: address, isNew: true}
 			}
 			checked := netip.AddrPortFrom(s.Address, cmp.Or(b.For(&s).HealthCheckPort, s.Port))
-			known.hostname = s.Hostname
+			known.hostname, known.generation = s.Hostname, s.Generation
 			known.target = checkTarget{url: "http://" + checked.String() + b.For(&s).HealthCheckPath, host: b.For(&s).HealthCheckHost}
+			known.target.acceptsRateLimit = b.IsHealthy(http.StatusTooManyRequests)
 			if known.health.Weight == 0 {
 				known.share = share{since: time.Now(), ramp: s.Ramp}
 			}
@@ -378,7 +392,8 @@ func (h *HAProxy) check(ctx context.Context, s *server, target checkTarget, work
 
 // recordCheck records the outcome of a health check. HAProxy.mu is held.
 func (s *server) recordCheck(err error) {
-	if err != nil {
+	s.health.IsRateLimited = s.target.isRateLimited(err)
+	if err != nil && !s.health.IsRateLimited {
 		s.failures++
 		s.health.Up = s.health.Up && s.failures < checkFall
 		s.health.Check = "L4CON"

@@ -25,6 +25,7 @@ func TestScorecardAgreesWithHAProxy(t *testing.T) {
 		"one thread, home page of 2 s, one droplet": 10,
 		"ready 15 s after its health check":         1,
 		"unused home page begins to give 500":       10,
+		"open tabs of the old release":              0,
 		"API hangs, clients leave after 5 s":        10,
 	} {
 		t.Run(name, func(t *testing.T) {

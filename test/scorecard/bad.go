@@ -102,7 +102,6 @@ func outages() []*Situation {
 			Name: "API hangs at three paths", Shared: []Rule{{Path: "/api", Takes: forever}},
 			Mix: slices.Concat(impatient("/api/orders"), impatient("/api/items"), impatient("/api/events")),
 		},
-		{Name: "health checks use up the rate limit", HealthPath: "/", Both: &App{Limit: 100}, Delay: 3 * time.Minute},
 	}
 	for _, s := range all {
 		s.IsBad = true

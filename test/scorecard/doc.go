@@ -26,5 +26,5 @@
 //   - The wording of messages, such as their units, the advice for a paused canary, progress in a pipe, and whether a change is called
 //     verified. The changes that produce them are rows, with their exit codes and durations.
 //   - The bytes of WebSockets, streams, uploads and downloads. They are requests that respond late, or that stay open after their headers.
-//   - Cookies that keep a client on one release, the ejection of outliers, and the cutting of sessions on a hung droplet.
+//   - The routing that keeps a client on one release, the ejection of outliers, and the cutting of sessions on a hung droplet.
 package scorecard

@@ -43,6 +43,10 @@ func healthySites() []*Situation {
 		{Name: "shared outage of 40 s", Kinds: liveChanges, Shared: []Rule{{From: 8 * time.Second, Until: 48 * time.Second, Status: 500}}},
 		{Name: "rate limiter, health exempt", Kinds: changes, Both: &App{Limit: 100}},
 		{
+			Name: "health checks use up the rate limit", Kinds: []Kind{NoChange}, HealthPath: "/", Both: &App{Limit: 100},
+			Delay: 3 * time.Minute,
+		},
+		{
 			Name: "moved path is 404", Kinds: []Kind{RouteMove}, MovedPath: "/api", Mix: api,
 			Both: both(Rule{Path: "/api/items"}, Rule{Path: "/api/orders"}, Rule{Path: "/api", Status: 404}),
 		},

@@ -55,6 +55,7 @@ func (t *tab) send(path, mode string) (hasSucceeded bool) {
 		return false
 	}
 	request.Header.Set("Sec-Fetch-Mode", mode)
+	request.Header.Set("Sec-Fetch-Site", "same-origin")
 	if mode != "navigate" {
 		request.Header.Set(buildHeader, t.build)
 	}

@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"hash/crc32"
 	"maps"
 	"slices"
 	"strconv"
@@ -20,20 +21,25 @@ func (b Backend) AffinityCookie() string {
 	return b.Options.GenerationCookie
 }
 
-// runsSeveralImages reports whether the backend's servers differ in their image. Booting ones count, so that clients have their cookie
-// before those serve.
-func (b *Backend) runsSeveralImages() bool {
-	return slices.ContainsFunc(b.Servers, func(s Server) bool { return s.ImageDigest != b.Servers[0].ImageDigest })
+// VariablePrefix returns the beginning of the names of the backend's own variables in HAProxy, which allows fewer characters in those.
+func (b Backend) VariablePrefix() string {
+	return fmt.Sprintf("proc.pool_%08x", crc32.ChecksumIEEE([]byte(b.Name)))
 }
 
-// tracksGenerations reports whether clients are kept on a generation now.
-func (b *Backend) tracksGenerations() bool {
-	return b.AffinityCookie() != "" && (!b.HasAffinity || b.runsSeveralImages())
+// IsDeploying reports whether the backend's servers differ in their image, or with generation_cookie in their generation. Booting ones
+// count, so that clients have their cookie before those serve.
+func (b Backend) IsDeploying() bool {
+	return slices.ContainsFunc(b.Servers, func(s Server) bool {
+		if b.HasAffinity {
+			return s.ImageDigest != b.Servers[0].ImageDigest
+		}
+		return s.Generation != b.Servers[0].Generation
+	})
 }
 
-// addGenerationEntries adds each server's generation and, while several generations serve, the servers and buckets of each.
+// addGenerationEntries adds the servers' generations and, while several generations serve, the servers and buckets of each.
 func (b *Backend) addGenerationEntries(settings map[string]string) {
-	if !b.tracksGenerations() {
+	if b.AffinityCookie() == "" || len(b.Servers) == 0 {
 		return
 	}
 	set := func(value any, key string, args ...any) {
@@ -45,8 +51,12 @@ func (b *Backend) addGenerationEntries(settings map[string]string) {
 			set(server, "/peer/%s/%d", group, n)
 		}
 	}
-	if b.HasAffinity {
+	switch {
+	case b.IsDeploying():
 		set(1, "/affinity")
+	case b.HasAffinity: // one entry stands for all servers, so that scaling does not change the map
+		set(b.Servers[0].Generation, "/generation")
+		return
 	}
 	for i := range b.Servers {
 		set(b.Servers[i].Generation, "/generation/%s", b.Servers[i].Name)

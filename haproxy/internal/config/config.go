@@ -164,7 +164,7 @@ type Backend struct {
 	ChecksAsClient bool `option:"backend.health_as_client" derived:"yes"`
 	// HealthCheckPort is where it is sent. 0: the server's own port.
 	HealthCheckPort uint16 `option:"backend.health_port"`
-	// HealthyStatus are the codes of healthy responses, as "http-check expect status" has them. Empty: 200-399.
+	// HealthyStatus are the codes of healthy responses, as "http-check expect status" has them. Empty: 200-399,429.
 	HealthyStatus string `option:"backend.health_status" derived:"yes"`
 	// CheckInter is the interval of checks. 0: 2 s.
 	CheckInter time.Duration `option:"backend.check_interval"`
@@ -302,12 +302,16 @@ func (b Backend) withDefaults() Backend {
 
 var defaultOptions = inventory.Backend{}.WithDefaults()
 
+// defaultHealthyStatus also accepts a 429, because checks can use up an application's rate limit on all droplets together. The node
+// still reports it as a failure of a droplet that does not serve yet.
+var defaultHealthyStatus = defaultOptions.HealthStatus + ",429"
+
 // setOwnDefaults is withDefaults without Options, whose defaults take reflection.
 func (b *Backend) setOwnDefaults() {
 	usual := &defaultOptions
 	b.Balance = cmp.Or(b.Balance, usual.Balance)
 	b.HealthCheckHost = cmp.Or(b.HealthCheckHost, "localhost")
-	b.HealthyStatus = cmp.Or(b.HealthyStatus, usual.HealthStatus)
+	b.HealthyStatus = cmp.Or(b.HealthyStatus, defaultHealthyStatus)
 	b.CheckInter = cmp.Or(b.CheckInter, time.Duration(usual.CheckInterval))
 	b.CheckFall = cmp.Or(b.CheckFall, usual.Fall)
 	b.CheckRise = cmp.Or(b.CheckRise, usual.Rise)

@@ -95,9 +95,9 @@ func newBackend(p *inventory.Pool, base *Config) Backend {
 // healthyStatus returns the codes of healthy responses of a pool's droplets. HAProxy has one list for a backend, so that of previous
 // templates counts as long as they have droplets.
 func healthyStatus(p *inventory.Pool) string {
-	lists := []string{p.Backend.WithDefaults().HealthStatus}
+	lists := []string{cmp.Or(p.Backend.HealthStatus, defaultHealthyStatus)}
 	for _, e := range p.FormerEndpoints {
-		if former := (inventory.Backend{}).WithEndpoint(e.Endpoint).WithDefaults().HealthStatus; !slices.Contains(lists, former) {
+		if former := cmp.Or(e.Endpoint.HealthStatus, defaultHealthyStatus); !slices.Contains(lists, former) {
 			lists = append(lists, former)
 		}
 	}

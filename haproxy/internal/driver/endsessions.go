@@ -23,9 +23,12 @@ import (
 // isUnresponsive reports whether a server is down and its sessions will not finish. An application that fails its check with a response, or
 // has closed its port, may be shutting down gracefully and keeps its sessions. So does one that hangs while its backend has no healthy
 // server: the pool may only be overloaded, and clients have nowhere to retry.
-func isUnresponsive(row *runtime.Row, isHung, hasHealthy bool) bool {
+func isUnresponsive(row *runtime.Row, slow slowServers, hasHealthy bool) bool {
+	if !strings.HasPrefix(row.Status, "DOWN") || slow.mayBeWorking(row.Key) {
+		return false
+	}
 	isUnreachable := row.Check == "L4TOUT" || row.Check == "L4CON" && !row.IsRefused
-	return strings.HasPrefix(row.Status, "DOWN") && (isUnreachable || isHung && hasHealthy)
+	return isUnreachable || slow[row.Key].isHung && hasHealthy
 }
 
 // cutScope says which sessions of a server end.
@@ -105,10 +108,11 @@ type sessionCleanup struct {
 	// The round updates slow, and sets nextSlow to when another round has to.
 	slow     slowServers
 	nextSlow time.Time
+	timeouts map[string]time.Duration // see ownTimeouts
 }
 
 func (w *reconciler) sessionCleanup() sessionCleanup {
-	t := sessionCleanup{process: w.o.Process, maxReplaced: w.oldWorkerLimit(), slow: w.sampling.slow}
+	t := sessionCleanup{process: w.o.Process, maxReplaced: w.oldWorkerLimit(), slow: w.sampling.slow, timeouts: ownTimeouts(w.desired)}
 	t.ages, t.closed, t.grace = map[int]time.Duration{}, map[int]map[string]bool{}, w.o.FinishTime
 	if len(w.replaced.byPID) > t.maxReplaced+1 {
 		t.grace = w.o.coalesceTime()
@@ -133,7 +137,7 @@ func (t *sessionCleanup) run(ctx context.Context, client *runtime.Client, server
 	var commands []runtime.Command
 	for i := range servers {
 		s := &servers[i]
-		if !isUnresponsive(s, t.slow[s.Key].isHung, healthy[s.Proxy]) {
+		if !isUnresponsive(s, t.slow, healthy[s.Proxy]) {
 			continue
 		}
 		scope := cutAll

@@ -31,6 +31,7 @@ type round struct {
 	counts         bool                // the figures of pools are to be renewed
 	responses      *stats.ResponseLogs // nil: the logs of response times are not read
 	aborts         *stats.Aborts
+	staleTabs      *stats.StaleTabs
 	sessionCleanup sessionCleanup
 	streams        streamShares
 	firstChecks    *firstChecks // nil: none are pending
@@ -65,9 +66,11 @@ func (q *round) run(ctx context.Context) roundResult {
 	newest.At = q.now()
 	a.workers[q.worker] = newest
 	q.queryOldWorkers(ctx, &a)
-	q.aborts.Correct(a.workers, func(pid int) (string, bool) { return q.readWholeLines(ctx, pid) })
+	readLog := func(pid int) (string, bool) { return q.readWholeLines(ctx, pid) }
+	q.aborts.Correct(a.workers, readLog)
+	q.staleTabs.Count(a.workers, readLog)
 	if q.isComplete {
-		q.sessionCleanup.slow, q.sessionCleanup.nextSlow = q.sessionCleanup.slow.after(newest)
+		q.sessionCleanup.slow, q.sessionCleanup.nextSlow = q.sessionCleanup.slow.after(newest, q.sessionCleanup.timeouts)
 		q.sessionCleanup.run(ctx, q.client, newest.Servers, a.replaced)
 	}
 	q.readResponseLogs(ctx, &a)

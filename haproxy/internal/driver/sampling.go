@@ -55,6 +55,7 @@ type sampling struct {
 
 	counters  stats.Counters
 	aborts    stats.Aborts        // the round's while isBusy
+	staleTabs stats.StaleTabs     // likewise
 	responses *stats.ResponseLogs // the round's while isBusy; nil without canaries
 	// held are connections to workers that reloads have replaced, by pid. Such a worker ends when its last connection does, so
 	// that what it has counted last can still be read.
@@ -148,7 +149,7 @@ func (w *reconciler) sampleIfDue(ctx context.Context) {
 		reader: s.reader, oldReader: s.oldReader,
 		queries: questions, isComplete: isComplete, oldWorkerQuery: w.oldWorkerQuery(isComplete), sessionCleanup: w.sessionCleanup(),
 		counts: w.desired != nil && len(w.desired.Counted) > 0 && now.Sub(s.last.Counted) >= w.o.StatsInterval/2, firstChecks: s.firstChecks,
-		streams: w.dueStreams(now), aborts: &s.aborts,
+		streams: w.dueStreams(now), aborts: &s.aborts, staleTabs: &s.staleTabs,
 	}
 	if isComplete {
 		for _, has := range w.servers.lastKnown {

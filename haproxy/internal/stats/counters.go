@@ -110,6 +110,7 @@ func (t total) add(last, now PoolCounts, update int) total {
 	t.Requests += requests
 	t.ClientErrors += max(0, now.ClientErrors-last.ClientErrors)
 	t.ServerErrors += now.ServerErrors - last.ServerErrors
+	t.StaleErrors += max(0, now.StaleErrors-last.StaleErrors)
 	t.ConnectErrors += now.ConnectErrors - last.ConnectErrors
 	t.ResponseErrors += now.ResponseErrors - last.ResponseErrors
 	t.addFailures(last.Totals, now.Totals)

@@ -67,7 +67,7 @@ func (g *generationTotals) update(
 		sum := g.sums[s.generation]
 		if isLeft {
 			sum.Requests += now.Requests - s.counted.Requests
-			sum.ServerErrors += now.ServerErrors - s.counted.ServerErrors
+			sum.ServerErrors += now.judgedErrors() - s.counted.judgedErrors()
 			sum.ConnectErrors += now.ConnectErrors - s.counted.ConnectErrors
 			sum.ResponseErrors += now.ResponseErrors - s.counted.ResponseErrors
 			sum.Unfinished += now.unfinished() - s.counted.unfinished()

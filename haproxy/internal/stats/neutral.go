@@ -9,7 +9,7 @@ import (
 )
 
 // neutral returns that of inventory.GenerationSample.
-func (t total) neutral() int64 { return t.ClientErrors + t.monitored }
+func (t total) neutral() int64 { return t.ClientErrors + t.StaleErrors + t.monitored }
 
 // countMonitored counts a logged request if it has succeeded at the health path of its pool.
 func (l *ResponseLogs) countMonitored(e *accesslog.Entry) {

@@ -13,7 +13,7 @@ type serverPaths = map[string]inventory.FailingPaths
 
 // countFailure counts the path of a logged request if it has failed.
 func (l *ResponseLogs) countFailure(e *accesslog.Entry) {
-	if !verdict.HasFailed(e) {
+	if !verdict.HasFailed(e) || e.IsStale {
 		return
 	}
 	if l.paths == nil {

@@ -44,7 +44,7 @@ func (r *Reading) IsIdle() bool {
 // HealthOf returns the health in a server's row.
 func HealthOf(row *runtime.Row) ServerHealth {
 	return ServerHealth{
-		Checked: row.IsChecked(), Up: row.IsUp(), Weight: row.Weight, IsRedirected: row.IsRedirected,
+		Checked: row.IsChecked(), Up: row.IsUp(), Weight: row.Weight, IsRedirected: row.IsRedirected, IsRateLimited: row.IsRateLimited,
 		Sessions: row.Sessions, Queue: row.Queue, Status: row.Status, Check: row.Check, CheckTime: row.CheckTime,
 	}
 }

@@ -61,6 +61,8 @@ type ServerHealth struct {
 	Status, Check string
 	// IsRedirected reports whether the last check passed with a 3xx status.
 	IsRedirected bool
+	// IsRateLimited reports whether the last check passed with status 429.
+	IsRateLimited bool
 	// CheckTime is how long the last check took, in whole milliseconds.
 	CheckTime time.Duration
 }

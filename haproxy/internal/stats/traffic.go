@@ -16,6 +16,8 @@ type Traffic struct {
 // TrafficCounts are the counters of a pool or server.
 type TrafficCounts struct {
 	Requests, ClientErrors, ServerErrors int64
+	// StaleErrors are those of a server's ServerErrors that stale tabs got. They are neither failures nor successes of its release.
+	StaleErrors int64
 	// Failures are a server's attempts that got no complete response.
 	Failures int64
 	// Responses are those that servers began, or the TCP connections that they accepted. CutOff are those that they did not finish.
@@ -51,7 +53,7 @@ func countsOf(totals map[string]total) map[string]TrafficCounts {
 	for key, t := range totals {
 		counts[key] = TrafficCounts{
 			Requests: t.Requests, ClientErrors: t.ClientErrors, ServerErrors: t.ServerErrors, Failures: t.ConnectErrors + t.ResponseErrors,
-			Responses: t.Requests - t.Unanswered, CutOff: t.cutOff, FailedTries: t.failedTries,
+			Responses: t.Requests - t.Unanswered, CutOff: t.cutOff, FailedTries: t.failedTries, StaleErrors: t.StaleErrors,
 		}
 	}
 	return counts

@@ -96,6 +96,14 @@ var changedDefaults = []changedDefault{
 		wayOut:      "to replace them, add --yes",
 		affectsNode: hasAutomaticCertificates,
 	},
+	{
+		key:    "backend.health_status",
+		effect: "a health check that gets status 429 no longer marks a serving droplet down",
+		wayOut: "if your application sheds load that way, set it to 200-399",
+		affectsPool: func(_ *inventory.State, p *inventory.Pool) bool {
+			return !p.Worker && p.Backend.TCPPort == 0 && p.Backend.HealthStatus == ""
+		},
+	},
 }
 
 func hasCertificatesWithoutRoles(st *inventory.State, cfg *config.Config) bool {

@@ -31,7 +31,7 @@ func newStoredCluster() *storedCluster {
 	c.web = &inventory.Pool{PoolSpec: inventory.PoolSpec{
 		Name:     "web",
 		Template: inventory.Template{Container: &inventory.Container{RuntimeVersion: 1}},
-		Backend:  inventory.Backend{HealthAsClient: new(true), GenerationAffinity: new(true)},
+		Backend:  inventory.Backend{HealthAsClient: new(true), GenerationAffinity: new(true), HealthStatus: "200"},
 		Policy:   inventory.Policy{StreamDrainDeadline: inventory.Duration(30 * time.Second)},
 		Rollout:  &inventory.RolloutPolicy{MaxErrorRate: "25%"},
 	}}
@@ -51,14 +51,17 @@ func TestChangedDefaults(t *testing.T) {
 		want    []string // what precedes each colon
 	}{
 		"a cluster of the release": {func(*storedCluster) {}, nil},
+		"a pool with the default health check": {
+			func(c *storedCluster) { c.web.Backend.HealthStatus = "" }, []string{"backend.health_status of web"},
+		},
 		"an old container pool": {(*storedCluster).makeOld, []string{
 			"backend.abort_on_close of web", "rollout.max_error_rate of web", "template.container of web", "backend.generation_affinity of web",
-			"policy.stream_drain_deadline of web", "backend.health_as_client of web",
+			"policy.stream_drain_deadline of web", "backend.health_as_client of web", "backend.health_status of web",
 		}},
 		"an old pool with user data": {func(c *storedCluster) {
 			c.makeOld()
 			c.web.Template.Container = nil
-		}, []string{"backend.abort_on_close of web", "rollout.max_error_rate of web"}},
+		}, []string{"backend.abort_on_close of web", "rollout.max_error_rate of web", "backend.health_status of web"}},
 		"an old worker": {func(c *storedCluster) {
 			c.makeOld()
 			c.web.Worker = true
@@ -71,6 +74,7 @@ func TestChangedDefaults(t *testing.T) {
 			c.makeOld()
 			c.web.Template.Container.RuntimeVersion = 1
 			c.web.Backend = inventory.Backend{AbortOnClose: new(false), GenerationAffinity: new(false), HealthAsClient: new(false)}
+			c.web.Backend.HealthStatus = "200-399"
 			c.web.Policy.DrainDeadline = inventory.Duration(time.Minute)
 			c.web.Rollout = &inventory.RolloutPolicy{MaxErrorRate: "60%"}
 		}, nil},

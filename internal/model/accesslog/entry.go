@@ -39,6 +39,8 @@ type Entry struct {
 	IsBodyPartial bool `json:"-"`
 	// ResponseSize is what Bytes are once the whole response has arrived. It is zero if the response had no Content-Length.
 	ResponseSize int64 `json:"-"`
+	// IsStale means that the request failed, and came from a browser tab whose page may be of another release.
+	IsStale bool `json:"-"`
 	// Split is the pool whose traffic split routed the request. CheckedBy is the split's target, if its access rules were the last
 	// to run. They are logged only while some split is limited to routes, or has a target with access rules.
 	Split     string `json:"-"`
@@ -91,6 +93,8 @@ func (e *Entry) parseHeader(header []string, client, frontend string) {
 			e.Split = value
 		case key == "checked_by":
 			e.CheckedBy = value
+		case key == "stale":
+			e.IsStale = value == "1"
 		case key == "body":
 			e.parseBody(value)
 		case key == "response":

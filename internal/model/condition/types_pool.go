@@ -69,6 +69,12 @@ var poolTypes = []Entry{
 		Traits:   FailedStart,
 	},
 	{
+		Type: inventory.EventCheckRateLimited, Kind: Condition, Severity: Warning,
+		Meaning: "A pool's health checks get status 429. Its droplets keep serving, but a broken one can go unnoticed.",
+		Fix:     "Exempt backend.health_path from the application's rate limiter.",
+		Guide:   Guide{Links: []Link{ToRouting}},
+	},
+	{
 		Type: inventory.EventCheckRedirected, Kind: Condition, Severity: Warning,
 		Meaning: "A pool's health check only gets redirects, which say little about the application.",
 		Fix:     "Set backend.health_path or backend.health_status.",

@@ -99,10 +99,13 @@ const (
 	fixRateLimit = "the health checks have probably used up the application's rate limit: exempt backend.health_path from its rate limiter"
 )
 
+// RateLimited is the result of a check that fails with status 429.
+const RateLimited = "L7STS/429"
+
 // IsRateLimited reports whether the application responds to a check with 429. That is no rejection, because waiting cures it.
 func IsRateLimited(result string) bool {
 	code, _, _ := strings.Cut(result, ",")
-	return code == "L7STS/429"
+	return code == RateLimited
 }
 
 // IsRejection reports whether the application rejects the check's request in a way that waiting rarely cures.

@@ -40,6 +40,7 @@ func OfHealth(st *inventory.State, now time.Time) (all []inventory.Condition) {
 		}
 		all = append(all, ofSilence(p.Silence, p.Name, "", now)...)
 		all = append(all, redirectedCheck(st, p)...)
+		all = append(all, rateLimitedCheck(st, p)...)
 		all = append(all, OfHeldRedirect(st, p)...)
 		all = append(all, ofRollout(st, p.Name, now)...)
 		all = append(all, revertedSecrets(p)...)

@@ -1,0 +1,54 @@
+package agenttest
+
+import (
+	"net/http"
+	"strconv"
+	"time"
+)
+
+// tabTime is how long after a deploy the template expects stale tabs, and how long its cookie lasts.
+const tabTime = 15 * time.Minute
+
+// tabs has the template's variables for one pool. It is guarded by HAProxy.mu.
+type tabs struct {
+	deployed time.Time
+	allowed  int
+}
+
+// followTab applies the template's rules for stale tabs to a response, which it takes to be private. h.mu is held.
+func (h *HAProxy) followTab(s *server, r *http.Request, response *http.Response) {
+	backend := h.findBackend(s.pool)
+	if backend == nil || backend.AffinityCookie() == "" {
+		return
+	}
+	if backend.IsDeploying() {
+		if h.tabs[s.pool] == nil {
+			h.tabs[s.pool] = new(tabs)
+		}
+		h.tabs[s.pool].deployed = time.Now()
+	}
+	t, mode := h.tabs[s.pool], r.Header.Get("Sec-Fetch-Mode")
+	if t == nil || mode == "" || time.Since(t.deployed) >= tabTime {
+		return
+	}
+
+	served := http.Cookie{
+		Name: backend.AffinityCookie() + "_page", Value: strconv.FormatInt(s.generation, 10), Path: "/", MaxAge: int(tabTime.Seconds()),
+	}
+	page, _ := r.Cookie(served.Name)
+	isNavigation := mode == "navigate"
+	isAction := !isNavigation && r.Header.Get("Sec-Fetch-Site") == "same-origin"
+	isOfOtherPage := page == nil || page.Value != served.Value
+	isStale := isAction && isOfOtherPage && response.StatusCode == http.StatusInternalServerError
+
+	switch {
+	case isNavigation && page != nil && response.StatusCode < http.StatusBadRequest:
+		t.allowed += 2
+	case isStale && t.allowed > 0:
+		t.allowed--
+		s.counts.StaleErrors++
+	}
+	if isNavigation || isStale {
+		response.Header.Add("Set-Cookie", served.String())
+	}
+}
