@@ -19,6 +19,7 @@ const (
 	OperationApply     = "apply"
 	OperationRebalance = "rebalance"
 	OperationRollout   = "rollout"
+	OperationVerdict   = "verdict"
 	OperationDrain     = "drain"
 	OperationRestart   = "restart"
 )

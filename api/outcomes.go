@@ -10,10 +10,11 @@ const MetadataOutcome = "outcome"
 
 // The outcomes of an operation that succeeds. operation_service.proto describes them.
 const (
-	OutcomeComplete   = "complete"
-	OutcomeUnverified = "unverified"
-	OutcomeUntried    = "untried"
-	OutcomeDeferred   = "deferred"
+	OutcomeComplete       = "complete"
+	OutcomeUnverified     = "unverified"
+	OutcomeUntried        = "untried"
+	OutcomeDeferred       = "deferred"
+	OutcomeAlreadyFailing = "already-failing"
 )
 
 // The outcomes of an operation that ends with an error.
@@ -24,6 +25,7 @@ const (
 	OutcomeTemporaryLimit  = "temporary-limit"
 	OutcomePaused          = "paused"
 	OutcomeStalled         = "stalled"
+	OutcomeFailing         = "failing"
 	OutcomeFailed          = "failed"
 )
 

@@ -266,7 +266,7 @@ func TestFailuresFromBeforeDoNotBlock(t *testing.T) {
 				defer c.load(every)()
 				c.script("shop:", failsAll)
 				time.Sleep(20 * time.Second)
-				c.expect(0, "deploy shop shop:v2", "unverified")
+				c.expect(4, "deploy shop shop:v2", "is failing", "stays in effect")
 			})
 		})
 	}
@@ -277,10 +277,10 @@ func TestRequireVerified(t *testing.T) {
 	runGuarded(t, "min: 2, rollout: {max_error_rate: 60%}, "+checksHealth, func(c guardRig) {
 		defer c.load(20 * time.Millisecond)()
 		c.script("shop:v2", dosim.Behaviour{ErrorRate: 0.4})
-		c.expect(4, "deploy shop shop:v2 --require-verified", "unverified", "requests failed")
-		c.expect(4, "deploy shop shop:v2 --require-verified", "unverified")
-		c.expect(0, "deploy shop shop:v2")
-		c.expect(0, "rollout history shop -o table", "unverified")
+		c.expect(4, "deploy shop shop:v2 --require-verified", "is failing", "requests failed")
+		c.expect(4, "deploy shop shop:v2 --require-verified", "is failing")
+		c.expect(4, "deploy shop shop:v2", "is failing")
+		c.expect(0, "rollout history shop -o table", "failing")
 	})
 	runGuarded(t, "min: 2, "+checksHealth, func(c guardRig) {
 		c.expect(2, "deploy shop shop:v2 --require-verified --skip-guard", "--skip-guard")

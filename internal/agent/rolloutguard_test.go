@@ -204,7 +204,7 @@ func TestGuardReportsPartialFailure(t *testing.T) {
 		failsSome := failsAll
 		failsSome.ErrorRate = 0.42
 		c.script("shop:v2", failsSome)
-		if out := c.expect(0, "deploy shop shop:v2", "unverified", "requests failed"); strings.Contains(out, "Success") {
+		if out := c.expect(4, "deploy shop shop:v2", "is failing", "requests failed"); strings.Contains(out, "Success") {
 			t.Errorf("the command reports success:\n%s", out)
 		}
 	})

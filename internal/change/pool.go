@@ -18,7 +18,8 @@ type Request struct {
 	HasDesired bool `json:"has_desired,omitempty"` // it sets this pool's size
 	IsDeploy   bool `json:"deploy,omitempty"`      // it sets only the template
 	IsRestore  bool `json:"restore,omitempty"`
-	// AwaitsServingOnly means that the server adds none of its own verdicts to the steps of ForPool.
+	SkipsGuard bool `json:"-"`
+	// AwaitsServingOnly means that the server waits for none of its own verdicts after the steps of ForPool.
 	AwaitsServingOnly bool `json:"-"`
 	// IsOutsideTrial means that the call asks for no staged backend option. ForPool sets it for a deploy.
 	IsOutsideTrial bool `json:"outside_trial,omitempty"`
@@ -57,11 +58,6 @@ func (r Request) steps(p *pb.Pool) (steps []Step) {
 	if pause := pauseOf(p); pause != nil {
 		steps = append(steps, Step{Kind: Note, Pool: pool, Subject: pool + ": " + api.ConditionText(pause)})
 	}
-	hasRollout := r.Generation > 0 || p.GetActiveRollout() != nil
-	if !hasRollout && hasCondition(p, condition.RolloutOutage) {
-		steps = append(steps, Step{Kind: Outage, Pool: pool, Subject: pool})
-	}
-
 	if !r.IsChanged && isSettled(p) {
 		return steps
 	}

@@ -31,7 +31,7 @@ const (
 	Rollout        Kind = "rollout"         // it completes
 	Release        Kind = "release"         // it completes, or waits for a manual start
 	PartialRelease Kind = "partial-release" // like Release, but adopted droplets stay
-	Outage         Kind = "outage"          // repeats the error of an earlier release while the site is down
+	Outage         Kind = "outage"          // like Rollout; only older versions store it
 )
 
 // The other kinds of steps.
@@ -95,12 +95,30 @@ type Step struct {
 	AwaitsFirstRelease bool `json:"awaits_first_release,omitempty"`
 	// AwaitsChecks marks an Apply that also waits for the result of the pool's CheckRun.
 	AwaitsChecks bool `json:"awaits_checks,omitempty"`
+	// Before is set on the last step of a change that starts no release. It fails if the cluster then knows that the pool is failing.
+	Before *Baseline `json:"before,omitempty"`
 	// Again is planned once more if the pool has a rollout after this step.
 	Again *Request `json:"again,omitempty"`
 
 	// Result is the last message of a step that has ended, and Error why it failed.
 	Result json.RawMessage `json:"result,omitempty"`
 	Error  *api.Error      `json:"error,omitempty"`
+}
+
+// Baseline is how a pool worked before a change.
+type Baseline struct {
+	// ErrorPercent is the share of its requests that failed.
+	ErrorPercent int `json:"error_percent,omitempty"`
+	// IsAccepted means that it was already failing, and that the change only warns if it still is.
+	IsAccepted bool `json:"accepted,omitempty"`
+}
+
+// UnknownBaseline returns the Baseline of a pool that had no clients, with which no share of failed requests is more than before.
+func UnknownBaseline() *Baseline { return &Baseline{ErrorPercent: 100} }
+
+// AsksForVerdict reports whether the step has the pool judged by probes or requests, apart from any rollout.
+func (s Step) AsksForVerdict() bool {
+	return s.AwaitsFirstRelease || s.AwaitsChecks || s.WatchesRequests
 }
 
 // ForOperation returns a step that waits for the operation whose ID has these parts. pool may be empty.

@@ -63,12 +63,12 @@ func overridden(what, field string) *api.Error {
 
 // ForScale returns the steps of a request for a size. A later change that goes further in the same direction includes the request, as
 // when two jobs each add a droplet.
-func ForScale(pool string, previous, desired int32) []Step {
+func ForScale(pool string, previous, desired int32, before *Baseline) []Step {
 	want := Want{AtLeast: desired}
 	if desired < previous {
 		want = Want{AtMost: &desired}
 	}
-	return []Step{{Kind: Size, Pool: pool, Want: want}}
+	return []Step{{Kind: Size, Pool: pool, Want: want, Before: before}}
 }
 
 // The sections of the settings that take time.

@@ -682,7 +682,7 @@ func (f *fake) ScalePool(_ context.Context, req *doproxyv1.ScalePoolRequest) (*d
 		}
 	}
 	res := &doproxyv1.ScalePoolResponse{Pool: after, PreviousDesired: before, Forecast: f.predict(req.GetValidateOnly())}
-	res.Operation = f.newChange(req.GetValidateOnly(), change.ForScale(output.PoolID(p.GetName()), before, want))
+	res.Operation = f.newChange(req.GetValidateOnly(), change.ForScale(output.PoolID(p.GetName()), before, want, nil))
 	return res, nil
 }
 

@@ -70,8 +70,8 @@ func (c *Collector) errorRates(state *inventory.State, now time.Time) map[string
 			hasOutage[i.Condition.Pool] = true
 		}
 	}
-	for pool, r := range state.Rollouts.All() {
-		hasOutage[pool] = hasOutage[pool] || release.IsSuspect(r, now)
+	for name, p := range state.Pools.All() {
+		hasOutage[name] = hasOutage[name] || release.HasRecentlyFailed(state, p, now)
 	}
 	rates := map[string]inventory.ErrorRate{}
 	for pool, w := range c.outcomes.pools {

@@ -71,12 +71,12 @@ func TestBackendChangeOnOneNodeIsJudgedByRequests(t *testing.T) {
 		time.Sleep(15 * time.Second)
 		harmful := s.sendBackend(&pb.Backend{MaxConnections: 300})
 		s.script("shop", "v1", failsAll)
-		s.wantResult(harmful, failed)
+		s.wantResult(harmful, failing)
 		repeated := s.sendBackend(&pb.Backend{MaxConnections: 300})
-		s.wantResult(repeated, failed)
+		s.wantResult(repeated, failing)
 
 		noBetter := s.sendBackend(&pb.Backend{MaxConnections: 400})
-		s.wantResult(noBetter, failed)
+		s.wantResult(noBetter, failing)
 
 		s.script("shop", "v1", works)
 		afterRecovery := s.sendBackend(&pb.Backend{MaxConnections: 400})
@@ -85,7 +85,7 @@ func TestBackendChangeOnOneNodeIsJudgedByRequests(t *testing.T) {
 		s.script("shop", "v1", failsAll)
 		time.Sleep(20 * time.Second)
 		duringOutage := s.sendBackend(&pb.Backend{MaxConnections: 500})
-		s.wantResult(duringOutage, complete)
+		s.wantResult(duringOutage, result{Outcome: "already-failing"})
 	})
 }
 
@@ -94,7 +94,7 @@ func TestBackendChangeIsJudgedByFewRequests(t *testing.T) {
 	for name, tc := range map[string]struct {
 		failures int
 		want     result
-	}{"one failure": {1, complete}, "only failures": {6, failed}} {
+	}{"one failure": {1, complete}, "only failures": {6, failing}} {
 		t.Run(name, func(t *testing.T) {
 			run(t, shop("min: 1"), func(s site) {
 				clients := s.StartClients("shop")
@@ -140,7 +140,7 @@ func TestUnchangedFileDoesNotBlockHotfix(t *testing.T) {
 
 				s.script("shop", "v1", failsAll)
 				time.Sleep(20 * time.Second)
-				s.expect(0, apply+" --timeout 10s", "unchanged", "most of the recent requests to pool shop failed")
+				s.expect(0, apply+" --timeout 10s", "unchanged", "pool shop was already failing")
 				s.expect(0, "deploy shop shop:v2")
 			})
 		})
@@ -154,7 +154,7 @@ func TestBackendChangeIsJudgedWhenRepeatedAtOnce(t *testing.T) {
 		s.sendBackend(&pb.Backend{MaxConnections: 100})
 		time.Sleep(2 * time.Second)
 		s.script("shop", "v1", failsAll)
-		s.wantResult(s.sendBackend(&pb.Backend{MaxConnections: 100}), failed)
+		s.wantResult(s.sendBackend(&pb.Backend{MaxConnections: 100}), failing)
 	})
 }
 
@@ -164,7 +164,7 @@ func TestBackendChangeIsNotJudgedByFailuresOfThePreviousOne(t *testing.T) {
 		time.Sleep(15 * time.Second)
 		harmful := s.sendBackend(&pb.Backend{MaxConnections: 100})
 		s.script("shop", "v1", failsAll)
-		s.wantResult(harmful, failed)
+		s.wantResult(harmful, failing)
 		clients.Stop()
 		for range 12 { // rare failures stay in the nodes' reports for longer
 			time.Sleep(7 * time.Second)

@@ -42,7 +42,9 @@ func TestFailuresThatMoveToTheOnlyNewDropletAreNoOutage(t *testing.T) {
 				defer s.startPatientClients(200*time.Millisecond, paths...)()
 				time.Sleep(30 * time.Second)
 
-				s.expect(0, "deploy shop shop:v2")
+				output, _ := s.try("deploy shop shop:v2") // at half, the pool may count as failing
+				s.wantNone(output, "fails most of its requests", "rolled back")
+				s.wantList("serving", s.serving(), "v2")
 			})
 		})
 	}

@@ -33,7 +33,8 @@ func TestOnlyANewImageMustPassTheChecksOfAPoolThatIsDown(t *testing.T) {
 		defer s.startPatientClients(time.Second/5, "/cart")()
 		time.Sleep(30 * time.Second)
 
-		s.expect(0, s.applying(strings.Replace(checking("/orders"), "DB: original", "DB: rotated", 1)), "already failed before")
+		s.expectFailing(s.applying(strings.Replace(checking("/orders"), "DB: original", "DB: rotated", 1)), "already failed before")
+		s.wantSecret("rotated")
 		s.expect(0, "deploy shop shop:v2", "Success", "the declared checks passed")
 	})
 }

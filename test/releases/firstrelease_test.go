@@ -33,14 +33,14 @@ func withoutMigration(pool string) string {
 }
 
 //test:tier core
-func TestBrokenFirstReleaseIsUnverified(t *testing.T) {
+func TestBrokenFirstReleaseIsFailing(t *testing.T) {
 	for name, backend := range map[string]string{"plain": "backend: {", "https_only": "backend: {https_only: true, "} {
 		t.Run(name, func(t *testing.T) {
 			runEmpty(t, 1, failsAll, func(s site) {
 				apply := s.applying(strings.Replace(shop("min: 2"), "backend: {", backend, 1))
-				s.expect(0, apply, "waiting up to", "for more requests", "unverified", "status 500")
+				s.expectFailing(apply, "waiting up to", "for more requests", "is failing", "status 500")
 				s.expect(4, apply+" --require-verified", "unverified", "status 500")
-				s.expect(0, "rollout status shop", "unverified")
+				s.expect(0, "rollout status shop", "was failing")
 				s.wantList("serving", s.serving(), "v1", "v1")
 			})
 		})
@@ -56,7 +56,7 @@ func TestBrokenFirstReleaseIsSeenBehindHTTPS(t *testing.T) {
 	for name, tc := range map[string]struct {
 		keys string
 		exit int
-	}{"a probe": {"min: 1", 0}, "a check": {checksOrders, 4}} {
+	}{"a probe": {"min: 1", 4}, "a check": {checksOrders, 4}} {
 		t.Run(name, func(t *testing.T) {
 			runEmpty(t, 1, failsAll, func(s site) {
 				s.expect(tc.exit, s.applying(overHTTPS(shop(tc.keys))), "GET https://shop.doproxy.dev/", "status 500")
@@ -65,10 +65,10 @@ func TestBrokenFirstReleaseIsSeenBehindHTTPS(t *testing.T) {
 	}
 }
 
-func TestFailingClientsLeaveAFirstReleaseUnverified(t *testing.T) {
+func TestFailingClientsLeaveAFirstReleaseFailing(t *testing.T) {
 	runEmpty(t, 1, failsBesideHome, func(s site) {
 		defer s.startPatientClients(time.Second/10, "/orders")()
-		s.expect(4, s.applying(strings.Replace(shop("min: 2"), "/health", "/", 1))+" --require-verified", "unverified", "requests failed")
+		s.expectFailing(s.applying(strings.Replace(shop("min: 2"), "/health", "/", 1)), "is failing", "requests failed")
 	})
 }
 
@@ -155,7 +155,7 @@ func TestCorrectedFirstReleaseMustPassItsChecks(t *testing.T) {
 
 func TestNewChecksJudgeAFirstReleaseAgain(t *testing.T) {
 	runEmpty(t, 1, failsAll, func(s site) {
-		s.expect(0, s.applying(shop("min: 2")), "unverified")
+		s.expectFailing(s.applying(shop("min: 2")))
 		s.expect(4, s.applying(shop(checksOrders)), "fails a declared check", "/orders")
 		s.expect(0, s.applying(strings.Replace(shop(checksOrders), "/orders", "/health", 1))+" --require-verified", "declared checks")
 	})
@@ -184,10 +184,10 @@ func TestNewLeaderJudgesAFirstRelease(t *testing.T) {
 	})
 }
 
-func TestRestoreJudgesNoFirstRelease(t *testing.T) {
+func TestRestoreJudgesAFirstRelease(t *testing.T) {
 	runEmpty(t, 1, failsAll, func(s site) {
-		s.expect(0, "restore --yes -f "+s.file("pools:\n"+withoutMigration(shop(checksOrders))))
-		s.expect(0, "rollout status shop --follow")
+		s.expectFailing(s.restoring(withoutMigration(shop(checksOrders))), "fails a declared check")
+		s.expectFailing("rollout status shop --follow", "fails a declared check")
 	})
 }
 

@@ -262,7 +262,7 @@ func TestQueueOutageHoldsOnlyNewImages(t *testing.T) {
 		s.wantList("workers after a rollback", s.running("jobs"), "v1")
 		s.wantTexts("status", s.problems("status"), []string{"no worker is healthy"})
 
-		s.expect(0, "secret set jobs -f "+s.file("QUEUE=other\n"), "unverified", exitedWith)
+		s.expect(4, "secret set jobs -f "+s.file("QUEUE=other\n"), "is failing", exitedWith)
 		s.expect(4, "deploy jobs shop:v3", exitedWith)
 		time.Sleep(time.Minute)
 		s.wantList("workers after a new image", s.running("jobs"), "v1")

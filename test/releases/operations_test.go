@@ -31,6 +31,7 @@ var (
 	rolledBack      = result{codes.Aborted, api.ReasonOverridden, "rolled-back"}
 	superseded      = result{codes.Aborted, api.ReasonOverridden, "superseded"}
 	failed          = result{codes.FailedPrecondition, api.ReasonOperationStopped, "failed"}
+	failing         = result{codes.FailedPrecondition, api.ReasonOperationStopped, "failing"}
 	migrationFailed = result{codes.FailedPrecondition, api.ReasonOperationStopped, "migration-failed"}
 
 	failsMigration = dosim.Behaviour{Container: dosim.ContainerBehaviour{ReleaseExitCode: 3}}

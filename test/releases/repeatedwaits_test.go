@@ -71,16 +71,3 @@ func TestMaintenanceOffRunsTheChecksUntilTheyPass(t *testing.T) {
 		s.wantNone(s.expect(0, "status"), "declared check")
 	})
 }
-
-func TestRestoreWarnsOfAPoolThatFailsRequests(t *testing.T) {
-	const warning = "pool shop is restored, but"
-	runEmpty(t, 1, works, func(s site) {
-		restore := "restore --yes -f " + s.file("pools:\n"+withoutMigration(shop("min: 1")))
-		s.wantWithout(s.expect(0, restore), warning)
-
-		defer s.StartClients("shop").Stop()
-		s.script("shop", "v1", failsAll)
-		time.Sleep(30 * time.Second)
-		s.expect(0, restore, warning)
-	})
-}

@@ -18,7 +18,7 @@ func TestRepeatedDeployOfAnOutageFailsUntilRequestsSucceed(t *testing.T) {
 		s.expect(4, "rollback shop --to 2", "fails most of its requests")
 
 		s.expect(4, "deploy shop shop:v2", "fails most of its requests")
-		s.wantResult(s.sendDeploy("v2", false), failed)
+		s.wantResult(s.sendDeploy("v2", false), failing)
 
 		s.script("shop", "v2", works)
 		clients := s.StartClients("shop")

@@ -11,9 +11,9 @@ import (
 // deployFailing completes a deploy of each version, although the guard measures that it fails many requests.
 func (s site) deployFailing(versions ...string) {
 	s.t.Helper()
-	for _, version := range versions {
-		s.script("shop", version, dosim.Behaviour{ErrorRate: 0.35})
-		s.expect(0, "deploy shop shop:"+version, "unverified", "requests failed")
+	for i, version := range versions {
+		s.script("shop", version, dosim.Behaviour{ErrorRate: 0.2 * float64(i+1)})
+		s.expectFailing("deploy shop shop:"+version, "is failing", "requests failed")
 	}
 }
 

@@ -26,7 +26,7 @@ func TestErrorRateDecidesARelease(t *testing.T) {
 		serving string
 	}{
 		"above the default limit": {"min: 2", 0.38, 5, "most often at /cart", "v1"},
-		"below a declared limit":  {"min: 2, rollout: {max_error_rate: 60%}", 0.38, 4, "unverified", "v2"},
+		"below a declared limit":  {"min: 2, rollout: {max_error_rate: 60%}", 0.38, 4, "is failing", "v2"},
 		"worse, below the limit":  {"min: 2", 0.15, 4, "on the old ones", "v2"},
 		"above a strict limit":    {"min: 2, rollout: {max_error_rate: 5%}", 0.15, 5, "was rolled back", "v1"},
 		"rare errors":             {"min: 2", 0.005, 0, "Success", "v2"},

@@ -182,7 +182,6 @@ func (r *fileRestore) await(done applyResult) error {
 	if err != nil {
 		return err
 	}
-	warnOfFailedRequests(r.s, done.pools)
 	return awaitCustomCertificates(r.s, r.doc)
 }
 

@@ -53,18 +53,6 @@ func checkResponses(s *session.Session, here *doproxyv1.GetStatusResponse, pools
 		output.Sanitize(problems[0].GetMessage())), retryTakeOver)
 }
 
-// warnOfFailedRequests warns of restored pools that fail requests. That is no error, because the requests may be from the outage that the
-// restore has ended.
-func warnOfFailedRequests(s *session.Session, pools []*doproxyv1.PoolChange) {
-	here, err := s.Status(1)
-	if err != nil { // the restore itself has succeeded
-		return
-	}
-	for _, problem := range requestErrors(here, pools) {
-		s.Warnf("pool %s is restored, but %s; see `doproxy status`", output.PoolID(problem.GetPool()), problem.GetMessage())
-	}
-}
-
 // requestErrors returns the problems of those pools that fail requests.
 func requestErrors(status *doproxyv1.GetStatusResponse, pools []*doproxyv1.PoolChange) (found []*doproxyv1.Condition) {
 	for _, problem := range status.GetHealth().GetProblems() {

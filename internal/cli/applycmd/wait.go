@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/progress"
@@ -122,6 +123,9 @@ func (p *stepPrinter) showNext() error {
 		return err
 	}
 	*p.evidence = change.MergeEvidence(*p.evidence, last.GetEvidence())
+	if last.GetOutcome() == api.OutcomeAlreadyFailing {
+		return p.printAlreadyFailing(step.GetPool(), last)
+	}
 	switch change.Kind(step.GetKind()) {
 	case change.Note:
 		p.s.Print(step.GetSubject() + "\n")
@@ -137,6 +141,15 @@ func (p *stepPrinter) showNext() error {
 		return p.printPool(step.GetPool())
 	}
 	return nil
+}
+
+// printAlreadyFailing prints the result of a step whose pool fails as it did before.
+func (p *stepPrinter) printAlreadyFailing(pool string, last *doproxyv1.Operation) (err error) {
+	for _, e := range output.Sanitized(last).GetEvidence() {
+		p.s.Warnf("pool %s was already failing, and still is: %s; see `doproxy status`", e.GetPool(), e.GetMessage())
+	}
+	p.res.Pool, err = p.change.Pool(pool)
+	return err
 }
 
 func (p *stepPrinter) printRelease(step *doproxyv1.OperationStep, last *doproxyv1.Operation) {

@@ -89,8 +89,11 @@ func RolloutText(st output.Style, now time.Time, m *doproxyv1.WatchRolloutRespon
 
 // UnverifiedWarning returns a warning if the guard has no evidence that a release works, and otherwise "".
 func UnverifiedWarning(r *doproxyv1.Rollout) string {
-	if g := r.GetGuard(); g == nil || g.GetVerdict() == verdictPassed {
+	switch g := r.GetGuard(); {
+	case g == nil, g.GetVerdict() == verdictPassed:
 		return ""
+	case g.GetVerdict() == verdictFailed:
+		return "release was failing when it completed: " + g.GetMessage()
 	}
 	return "release is unverified: " + r.GetGuard().GetMessage()
 }

@@ -119,7 +119,7 @@ func (l *launcher) runRestore(ctx context.Context, member *provision.Remote, sta
 		return doc, err
 	}
 	args := append([]string{"--context", "local", "restore", "-f", "-", "--yes"}, flags...)
-	if _, err := cli.Call(ctx, opts, args...); err != nil {
+	if _, err := cli.Call(ctx, opts, args...); err != nil && !isFailingPool(err) { // awaitVerdicts reports that
 		l.steps.Failed("backup", explain(err))
 		return fmt.Errorf("--backup %s: %w", l.backup.path, err)
 	}

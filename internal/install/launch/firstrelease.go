@@ -2,8 +2,9 @@ package launch
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/status"
@@ -11,32 +12,89 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/client"
 	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/cli/clierr"
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// awaitVerdicts waits until the leader has judged the web pools of a first launch. It fails if a declared check does.
+// awaitVerdicts asks the cluster whether each pool is failing. In a first launch, it waits until the leader has judged the web pools.
 func (w *waiter) awaitVerdicts(ctx context.Context) error {
-	if w.folder.read().Unfinished == nil {
-		return nil
-	}
+	isFirst := w.folder.read().Unfinished != nil
 	s, err := w.status(ctx)
 	if err != nil {
 		return err
 	}
 	for _, p := range s.GetPools() {
 		isWeb := !p.GetWorker() && p.GetMembers() == nil && p.GetBackend().GetTcpPort() == 0
-		servesRequests := isWeb && p.GetServing() > 0
 		isLeftToRollout := p.GetActiveRollout() != nil && !hasChecks(p)
-		if !servesRequests || isLeftToRollout {
-			continue
+		switch {
+		case p.GetServing() == 0, isLeftToRollout, slices.Contains(w.unrecovered, poolID(p)):
+		case isFirst && isWeb:
+			err = w.awaitVerdict(ctx, p)
+		default:
+			w.readVerdict(ctx, p)
 		}
-		if err := w.awaitVerdict(ctx, p); err != nil {
+		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// readVerdict records a pool that the cluster knows to be failing. No other error says that, such as one of an older version.
+func (w *waiter) readVerdict(ctx context.Context, p *pb.Pool) {
+	_, err := watchOperation(ctx, w.member, "pools."+poolID(p)+"."+api.OperationVerdict, func(*pb.Operation) {})
+	if isFailingPool(err) {
+		w.addFailing(ctx, p, err)
+	}
+}
+
+// isFailingPool reports whether an operation, or a command that waited for one, has ended because it leaves a pool failing.
+func isFailingPool(err error) bool {
+	return err != nil && clierr.From(err).Metadata()[api.MetadataOutcome] == api.OutcomeFailing
+}
+
+// addFailing records a pool whose operation has ended with an error.
+func (w *waiter) addFailing(ctx context.Context, p *pb.Pool, err error) {
+	w.steps.Failed("release "+poolID(p), "failing")
+	w.failing = append(w.failing, failingPool{
+		id: poolID(p), message: output.Sanitize(status.Convert(err).Message()), isCorrectable: w.canRerunCorrect(ctx, p),
+		fixes: []string{
+			fmt.Sprintf("see `%s logs %s --app`", w.commandPrefix(), poolID(p)),
+			w.correctionFix(ctx, p) + "; a rebuilt image needs a new tag",
+		},
+	})
+}
+
+// failingPool is a pool that a launch leaves failing.
+type failingPool struct {
+	id, message string
+	fixes       []string
+	// isCorrectable means that the next run applies a corrected file to it.
+	isCorrectable bool
+}
+
+// endFirstLaunch records that the first launch has ended, unless the next run can still correct a failing pool.
+func (w *waiter) endFirstLaunch() error {
+	if slices.ContainsFunc(w.failing, func(p failingPool) bool { return p.isCorrectable }) {
+		return nil
+	}
+	return w.folder.change(func(r *record) { r.Unfinished = nil })
+}
+
+// failingError returns the error of a launch that leaves pools failing, or nil.
+func (w *waiter) failingError() error {
+	if len(w.failing) == 0 {
+		return nil
+	}
+	var messages, fixes []string
+	for _, p := range w.failing {
+		messages = append(messages, p.message)
+		fixes = append(fixes, p.fixes...)
+	}
+	cause := api.WithOutcome(api.OperationStopped("", strings.Join(messages, "; ")), api.OutcomeFailing)
+	return &cli.Failure{Op: op, Err: cause, Exit: cli.ExitRefused, Fix: fixes}
 }
 
 func (w *waiter) awaitVerdict(ctx context.Context, p *pb.Pool) error {
@@ -48,12 +106,8 @@ func (w *waiter) awaitVerdict(ctx context.Context, p *pb.Pool) error {
 	})
 	switch {
 	case client.ReasonOf(err) == api.ReasonOperationStopped:
-		w.steps.Failed(place, "failed")
-		cause := errors.New(output.Sanitize(status.Convert(err).Message()))
-		return &cli.Failure{Op: op, Err: startError{cause}, Exit: cli.ExitRefused, Fix: []string{
-			fmt.Sprintf("see `%s logs %s --app`", w.commandPrefix(), poolID(p)),
-			w.correctionFix(ctx, p) + "; a rebuilt image needs a new tag",
-		}}
+		w.addFailing(ctx, p, err)
+		return nil
 	case err != nil:
 		return err
 	}

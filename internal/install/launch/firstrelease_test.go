@@ -1,6 +1,7 @@
 package launch
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 
@@ -16,7 +17,7 @@ func (l *firstLaunch) judge(exit int, parts ...string) {
 	l.in.steps = out
 	w := &waiter{invocation: l.in, member: l.Nodes[0]}
 	got := 0
-	if err := w.awaitVerdicts(l.Context()); err != nil {
+	if err := cmp.Or(w.awaitVerdicts(l.Context()), w.failingError()); err != nil {
 		failure(err).Report(out, false)
 		got = failure(err).Exit
 	}
@@ -52,9 +53,17 @@ func TestLaunchMustPassItsChecks(t *testing.T) {
 }
 
 //test:schedule background
-func TestLaunchWarnsOfFailingProbes(t *testing.T) {
+func TestLaunchFailsForAFailingPoolEachTime(t *testing.T) {
 	file := strings.Replace(shopFile, "backend: {", "backend: {health_path: /health, https_only: true, ", 1)
 	runFirstLaunch(t, file, dosim.Behaviour{ErrorRate: 1}, func(l *firstLaunch) {
-		l.judge(0, "pool shop: the release is unverified", "status 500")
+		l.judge(cli.ExitRefused, "pool shop is failing", "status 500")
+
+		if err := l.in.folder.change(func(r *record) { r.Unfinished = nil }); err != nil {
+			l.T().Fatal(err)
+		}
+		w := &waiter{invocation: l.in, member: l.Nodes[0]}
+		if err := cmp.Or(w.awaitVerdicts(l.Context()), w.failingError()); !isFailingPool(err) {
+			l.T().Errorf("a later launch: got %v, want a failing pool", err)
+		}
 	})
 }

@@ -1,6 +1,7 @@
 package launch
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,11 +57,14 @@ func (l *launcher) launch(ctx context.Context, p *plan) error {
 		l.console.Warnf("%s", warning)
 	}
 	out.Unrecovered = l.wait.unrecovered
+	for _, p := range l.wait.failing {
+		out.Failing = append(out.Failing, p.id)
+	}
 	if l.console.IsJSON() {
-		return l.console.JSON(out)
+		return cmp.Or(l.console.JSON(out), l.wait.failingError())
 	}
 	l.showOutcome(out)
-	return nil
+	return l.wait.failingError()
 }
 
 // carryOut does what a plan says, and returns a member of the cluster. The caller closes all remotes.
@@ -400,6 +404,8 @@ type outcome struct {
 	Folder  string        `json:"folder"`
 	// Unrecovered are the pools that need their current files to serve.
 	Unrecovered []string `json:"unrecovered_pools,omitempty"`
+	// Failing are the pools for which the command exits with 4.
+	Failing []string `json:"failing_pools,omitempty"`
 	// Sites have the pools' URLs, while URL is the cluster's address. Records are for the operator to create.
 	Sites   []view.Site   `json:"sites,omitempty"`
 	Records []view.Record `json:"dns_records,omitempty"`
@@ -483,7 +489,7 @@ func (l *launcher) finish(ctx context.Context, member *provision.Remote) (*outco
 	out.addSites(current, known.ReservedIP)
 	checker := sitecheck.Checker{Dial: l.ssh.dial, Address: net.JoinHostPort(address, "80"), Status: current}
 	out.siteWarnings = slices.Concat(l.wait.unverified, checker.Warnings(ctx, current.GetPools()))
-	return out, l.folder.change(func(r *record) { r.Unfinished = nil })
+	return out, l.wait.endFirstLaunch()
 }
 
 // explain writes an error on one line.

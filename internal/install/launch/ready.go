@@ -21,6 +21,7 @@ type waiter struct {
 	outdated    []*pb.Condition // what has changed since the restored backup
 	unrecovered []string        // the pools that the backup cannot make serve
 	unverified  []string        // the warnings about first releases
+	failing     []failingPool   // reported after all other steps
 	crashed     []string        // the pools whose first crash has been shown
 	explained   []string        // the failing health checks that have been shown
 }

@@ -183,7 +183,7 @@ func (w *spec) planJSON(p *plan) planOutcome {
 func (l *launcher) showOutcome(out *outcome) {
 	l.console.Printf("%s is up, with %s in %s.\n\n", out.Name, counted(len(out.Nodes), "load balancer"), l.template.Region)
 	l.showSites(out)
-	if len(out.siteWarnings) > 0 {
+	if len(out.siteWarnings) > 0 && len(out.Failing) == 0 { // otherwise the error follows
 		l.console.Printf("Not every site works yet: see the warnings above.\n")
 	}
 	l.showRecords(out)

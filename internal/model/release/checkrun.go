@@ -12,7 +12,7 @@ import (
 
 // checkRun returns the CheckRun of an existing pool after an intent that begins no rollout.
 func (s start) checkRun() *inventory.CheckRun {
-	if !isJudgedAsFirst(s.next, s.intent) || IsFirstPending(s.next) {
+	if !s.hasCheckRun() {
 		return nil
 	}
 
@@ -22,6 +22,11 @@ func (s start) checkRun() *inventory.CheckRun {
 	run.Failing = slices.DeleteFunc(run.Failing, func(path string) bool { return slices.Contains(set, path) })
 	run.IsPending = run.IsPending || s.intent.IsRetry || len(set) > 0
 	return unlessEmpty(run)
+}
+
+// hasCheckRun reports whether the intent leaves declared checks to a CheckRun.
+func (s start) hasCheckRun() bool {
+	return isJudgedAsFirst(s.next, s.intent) && s.intent.Kind != Restore && !IsFirstPending(s.next)
 }
 
 // CheckRunAfterMaintenance returns the CheckRun of a pool whose manual maintenance has just ended. All its checks become pending, because
@@ -40,7 +45,7 @@ func HasOpenChecks(p *inventory.Pool) bool {
 
 // checkRunDuringRollout returns the CheckRun after an intent that begins a rollout. It keeps the checks that this may leave open.
 func (s start) checkRunDuringRollout() *inventory.CheckRun {
-	if !isJudgedAsFirst(s.next, s.intent) || IsFirstPending(s.next) {
+	if !s.hasCheckRun() {
 		return nil
 	}
 
@@ -135,8 +140,7 @@ func StaysWithFailedChecks(st *inventory.State, p *inventory.Pool) bool {
 		return false
 	}
 
-	first, _ := FirstResult(st, p)
-	isFirst := IsFirstPending(p) || first != nil
+	isFirst := IsFirstPending(p) || FirstResult(st, p) != nil
 	hasOwnResult := isFirst || IsRollback(st, r) || EndedInOutage(r)
 	return !hasOwnResult && len(p.RolloutChecks()) > 0
 }

@@ -57,8 +57,8 @@ func GroupConditions(st *inventory.State, p *inventory.Pool, now time.Time) (all
 // suspectTime is for how long failing requests are attributed to a rollout that ended with them.
 const suspectTime = time.Hour
 
-// mixedReportTime is how long after a rollout the nodes' reports may include requests to the previous release.
-const mixedReportTime = 2 * verdict.ReportSeconds * time.Second
+// MixedReportTime is how long after a change the nodes' reports may include requests from before it.
+const MixedReportTime = 2 * verdict.ReportSeconds * time.Second
 
 // EndedInOutage reports whether a rollout completed with most requests failing, as a rollback or although they succeeded before it.
 // For a rollback it is enough that clients fare worse.
@@ -69,7 +69,7 @@ func EndedInOutage(r *inventory.Rollout) bool {
 	return r.Guard.IsOutage || r.Guard.IsRegression
 }
 
-// IsSuspect reports whether a rollout has recently EndedInOutage. Nodes then report its pool's requests, even if they succeed.
+// IsSuspect reports whether a rollout has recently EndedInOutage.
 func IsSuspect(r *inventory.Rollout, now time.Time) bool {
 	return EndedInOutage(r) && now.Sub(r.Since) < suspectTime
 }
@@ -77,25 +77,6 @@ func IsSuspect(r *inventory.Rollout, now time.Time) bool {
 // IsSiteDown reports whether a rollout IsSuspect, and the nodes report that most requests still fail.
 func IsSiteDown(st *inventory.State, r *inventory.Rollout, now time.Time) bool {
 	return IsSuspect(r, now) && verdict.ReportOf(st, r.Pool).IsBad(verdict.Gross)
-}
-
-// MayBeSiteDown is IsSiteDown, and also true while no request shows a recovery. That is too little for an alert, and enough to deny
-// a command its success.
-func MayBeSiteDown(st *inventory.State, r *inventory.Rollout, now time.Time) bool {
-	if !IsSuspect(r, now) {
-		return false
-	}
-	if isWorkerPool(st, r.Pool) {
-		return IsHealthFailureShared(st.PoolDroplets(r.Pool))
-	}
-	if now.Sub(r.Since) < mixedReportTime {
-		return true
-	}
-	report := verdict.ReportOf(st, r.Pool)
-	if r.Guard.IsRegression && report.Ratio() >= verdict.Health.Ratio {
-		return true
-	}
-	return report.Requests == 0 || report.Ratio() >= verdict.Gross.Ratio
 }
 
 // failureFix returns the ways out of a failed rollout.

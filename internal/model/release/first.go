@@ -22,7 +22,7 @@ func BeginFirst(in Intent) *inventory.FirstRelease {
 func isJudgedAsFirst(p *inventory.Pool, in Intent) bool {
 	isWeb := !p.Worker && p.Members == nil && p.Backend.TCPPort == 0
 	isGuarded := !in.SkipsGuard && p.RolloutWithDefaults().Guard != inventory.ActionNone
-	return isWeb && isGuarded && in.Kind != Restore
+	return isWeb && isGuarded
 }
 
 // firstRelease returns the FirstRelease of an existing pool after the intent.
@@ -38,7 +38,9 @@ func (s start) firstRelease() *inventory.FirstRelease {
 	hasNewChecks := !slices.Equal(s.current.RolloutChecks(), s.next.RolloutChecks())
 	hasNewDroplets := !s.isNewTemplate() || !s.next.Template.IsEquivalent(&s.current.Template)
 	mayBeCorrected := hasNewChecks || (hasNewDroplets && len(s.next.RolloutChecks()) > 0)
-	isRetried := s.intent.IsRetry && hasFailedChecks(first.Guard)
+	// An unchanged file only warns of other failures, because the pipeline's next command may deploy the fix.
+	mustServe := s.intent.Kind == Deploy || s.intent.Kind == Restore
+	isRetried := (s.intent.IsRetry && hasFailedChecks(first.Guard)) || (mustServe && isFailing(first.Guard, false))
 	needsVerdict := !first.IsPending && (mayBeCorrected || isRetried)
 	if needsVerdict || hasNewChecks { // a stored wait would name the previous checks
 		return &inventory.FirstRelease{IsPending: true, Generation: first.Generation, Guard: first.Guard}
@@ -85,14 +87,13 @@ func IsFirstWatched(st *inventory.State, p *inventory.Pool) bool {
 	})
 }
 
-// FirstResult returns the verdict on a pool's current generation if that was judged as a first release, or nil. isRejected means that a
-// declared check fails.
-func FirstResult(st *inventory.State, p *inventory.Pool) (guard *inventory.GuardResult, isRejected bool) {
+// FirstResult returns the verdict on a pool's current generation if that was judged as a first release, or nil.
+func FirstResult(st *inventory.State, p *inventory.Pool) *inventory.GuardResult {
 	first := p.FirstRelease
 	if first == nil || first.IsPending || first.Generation != CurrentRollout(st, p).Generation {
-		return nil, false
+		return nil
 	}
-	return first.Guard, hasFailedChecks(first.Guard)
+	return first.Guard
 }
 
 // correctsFirstRelease reports whether a rollout replaces a first release that does not pass the declared checks, and so is no way back.

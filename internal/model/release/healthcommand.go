@@ -168,7 +168,7 @@ func HealthCommandResult(droplets []*inventory.Droplet) *inventory.GuardResult {
 }
 
 // waivedCommandResult returns what a rollout that completes records about workers whose command it has waived, or nil if all have passed.
-// The operator has not accepted the failures of a rollback.
+// Only an operator who does without the guard has accepted their failures, and not those of a rollback.
 func (m *machine) waivedCommandResult() *inventory.GuardResult {
 	var workers []*inventory.Droplet
 	for _, d := range m.staying() {
@@ -181,9 +181,11 @@ func (m *machine) waivedCommandResult() *inventory.GuardResult {
 	}
 
 	result := HealthCommandResult(workers)
-	if m.isRollingBack() && IsHealthFailureShared(workers) {
+	isUnguarded := m.Rollout.SkipsGuard || m.policy.Guard == inventory.ActionNone
+	isAccepted := isUnguarded && !m.isRollingBack()
+	if !isAccepted && IsHealthFailureShared(workers) {
 		result.Verdict = inventory.VerdictFailed
-		result.IsOutage = true
+		result.IsOutage = m.isRollingBack()
 	}
 	return result
 }

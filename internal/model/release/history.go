@@ -15,6 +15,7 @@ type Outcome string
 // The outcomes that are not states.
 const (
 	Unverified Outcome = "unverified"  // it completed without evidence that its requests succeed
+	Failing    Outcome = "failing"     // it completed although it fails a check or many requests
 	RolledBack Outcome = "rolled-back" // by request, or because it failed
 	Superseded Outcome = "superseded"  // another release began before it completed
 )
@@ -87,10 +88,13 @@ func currentOutcome(state State, r *inventory.Rollout) (outcome Outcome, reason 
 }
 
 func completedOutcome(guard *inventory.GuardResult) (outcome Outcome, reason string) {
-	if guard != nil && guard.Verdict != inventory.VerdictPassed {
-		return Unverified, guard.Message
+	switch {
+	case guard == nil, guard.Verdict == inventory.VerdictPassed:
+		return Outcome(Complete), ""
+	case guard.Verdict == inventory.VerdictFailed:
+		return Failing, guard.Message
 	}
-	return Outcome(Complete), ""
+	return Unverified, guard.Message
 }
 
 // IsRejected reports whether a generation failed, or was rolled back.

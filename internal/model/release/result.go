@@ -14,14 +14,16 @@ const Replaced State = "replaced"
 
 // Result is how the wait for a release has ended. Unlike OutcomeOf, it includes the linked pools, and no later request changes it.
 type Result struct {
-	// Outcome is Complete, Unverified, Untried, PriorOutage, Failed, MigrationFailed or Superseded. The last includes rollbacks.
+	// Outcome is Complete, Unverified, Untried, PriorOutage, Failing, Failed, MigrationFailed or Superseded, which includes rollbacks.
 	Outcome Outcome
 	// Of is the generation with that outcome, which may be of a linked pool.
 	Of *inventory.Generation
 }
 
 // HasFailed reports whether the release failed and was not rolled back automatically.
-func (r Result) HasFailed() bool { return r.Outcome == Outcome(Failed) || r.Outcome == MigrationFailed }
+func (r Result) HasFailed() bool {
+	return slices.Contains([]Outcome{Failing, Outcome(Failed), MigrationFailed}, r.Outcome)
+}
 
 // ResultOf returns the result of a generation that another has followed.
 func ResultOf(st *inventory.State, p *inventory.Pool, g *inventory.Generation) Result {
@@ -84,11 +86,12 @@ func ownResult(st *inventory.State, p *inventory.Pool, g *inventory.Generation) 
 		return Result{Outcome(state), g}
 	case state != Complete:
 		return Result{Superseded, g}
-	case guard != nil && guard.IsOutage, hasFailedChecks(guard) && !isRollback(g):
-		return Result{Outcome(Failed), g}
+	case isFailing(guard, isRollback(g)):
+		return Result{Failing, g}
+	case guard != nil && !hasPassed(guard):
+		return Result{Unverified, g}
 	}
-	outcome, _ := completedOutcome(guard)
-	return Result{outcome, g}
+	return Result{Outcome(Complete), g}
 }
 
 // lastState returns Generation.LastState for a pool's current generation. That is its State, or MigrationFailed. A rollout with nothing to

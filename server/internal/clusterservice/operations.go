@@ -36,7 +36,7 @@ func (r *applyRun) operationOf(st *inventory.State, d txn.Decision[applyPlan]) (
 	asked := map[string]change.Request{}
 	for _, w := range r.whole.pools {
 		asked[w.Spec.Name] = change.Request{
-			HasChanges: hasChanges, HasDesired: w.HasDesired(), IsDeploy: w.Deploy != nil,
+			HasChanges: hasChanges, HasDesired: w.HasDesired(), IsDeploy: w.Deploy != nil, SkipsGuard: w.SkipsGuard,
 			IsRestore: w.IsRestore() || w.AwaitsServingOnly, AwaitsServingOnly: w.AwaitsServingOnly,
 		}
 	}

@@ -21,7 +21,7 @@ func (s *Service) applyStep(step change.Step) operation {
 	case step.IsOutsideTrial:
 		return withoutFailedTrial(step.Pool, wait)
 	case step.WatchesRequests:
-		return s.withRequestWatch(step.Pool, backendWords(step.Pool), wait)
+		return s.withRequestWatch(step.Pool, "Changing the backend of "+step.Pool, wait)
 	}
 	return wait
 }
@@ -38,19 +38,8 @@ func withoutFailedTrial(pool string, inner operation) operation {
 	}
 }
 
-// watchWords describe the change after which requests are watched. result is followed by "although" and the failures.
-type watchWords struct{ title, result, fix string }
-
-func backendWords(pool string) watchWords {
-	return watchWords{
-		title:  "Changing the backend of " + pool,
-		result: "the backend of pool " + pool + " stays in effect",
-		fix:    "if you changed the backend, apply the previous one; otherwise see `doproxy logs --pool " + pool + "`",
-	}
-}
-
-// withRequestWatch prolongs an operation by at least view.MinBackendWatch, and fails it if the pool's clients then fare worse than before.
-func (s *Service) withRequestWatch(pool string, words watchWords, inner operation) operation {
+// withRequestWatch prolongs an operation by at least view.MinBackendWatch, and adds what the pool's clients then get to its evidence.
+func (s *Service) withRequestWatch(pool, title string, inner operation) operation {
 	var start time.Time
 	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
 		m, next, err := inner(st, now)
@@ -58,23 +47,22 @@ func (s *Service) withRequestWatch(pool string, words watchWords, inner operatio
 			return m, next, err
 		}
 
-		watching := inProgress(api.PoolName(pool), words.title)
+		watching := inProgress(api.PoolName(pool), title)
 		start = cmp.Or(start, now)
 		result := s.Views.JudgeBackend(st, st.Pools.Get(pool), start, now)
-		switch {
-		case result.Verdict == judge.Pending:
+		if result.Verdict == judge.Pending {
 			watching.Message = "checking that requests still succeed"
 			watching.Wait = awaitEvidence(result.Message, result.Until)
 			return watching, timing.Sooner(result.Until, now.Add(view.TrafficPeriod)), nil
-		case result.Verdict == judge.Bad, result.Failing == judge.Down:
-			return watching, next, api.OperationStopped(api.PoolName(pool), words.result+", although "+result.Message, words.fix)
-		case now.Sub(start) < view.MaxBackendWatch: // otherwise a doubt remains
-			s.Views.AcceptBackend(pool, start)
 		}
 
+		record := release.RecordOf(result)
+		isInDoubt := record.Verdict == inventory.VerdictFailed || now.Sub(start) >= view.MaxBackendWatch
+		if !isInDoubt {
+			s.Views.AcceptBackend(pool, start)
+		}
 		if result.Basis != "" || len(m.GetEvidence()) == 0 { // without clients, the probes say more
-			record := release.RecordOf(result)
-			m.Evidence = []*pb.Evidence{{Pool: pool, Verdict: string(record.Verdict), Basis: string(record.Basis), Message: record.Message}}
+			m.Evidence = []*pb.Evidence{view.GuardEvidence(pool, record)}
 		}
 		return m, next, nil
 	}

@@ -113,7 +113,7 @@ func (t *tracker) evaluateStep(st *inventory.State, index int, step change.Step,
 ) {
 	key := stepKey{index, step.Kind, step.Subject}
 	if t.waits[key] == nil {
-		t.waits[key] = t.s.stepOperation(step, t.stored.Mod)
+		t.waits[key] = withEnding(step, t.s.stepOperation(step, t.stored.Mod))
 	}
 	m, next, err = t.waits[key](st, now)
 	m = proto.CloneOf(m)

@@ -2,7 +2,6 @@ package operationservice
 
 import (
 	"cmp"
-	"fmt"
 	"time"
 
 	"github.com/doproxy/doproxy/api"
@@ -13,7 +12,7 @@ import (
 	"github.com/doproxy/doproxy/server/internal/view"
 )
 
-// withCheckRun prolongs the wait of a step until the leader has run the pool's pending checks, and fails it if one of them fails.
+// withCheckRun prolongs the wait of a step until the leader has run the pool's pending checks.
 func withCheckRun(step change.Step, inner operation) operation {
 	if !step.AwaitsChecks {
 		return inner
@@ -36,7 +35,8 @@ func withCheckRun(step change.Step, inner operation) operation {
 			start = cmp.Or(start, now)
 			return describeCheckWait(p, start, now)
 		}
-		return m, next, describeCheckResult(m, p)
+		describeCheckResult(m, p)
+		return m, next, nil
 	}
 }
 
@@ -55,18 +55,13 @@ func describeCheckWait(p *inventory.Pool, start, now time.Time) (*pb.Operation, 
 }
 
 // describeCheckResult adds the result of a pool's CheckRun to an operation that has succeeded otherwise.
-func describeCheckResult(m *pb.Operation, p *inventory.Pool) error {
+func describeCheckResult(m *pb.Operation, p *inventory.Pool) {
 	result := release.CheckRunResult(p.CheckRun)
 	hasPassed := result.Verdict == inventory.VerdictPassed
 	if len(m.GetEvidence()) == 0 || !hasPassed { // otherwise that of a backend change or a route move stays
 		m.Evidence = change.MergeEvidence(m.GetEvidence(), []*pb.Evidence{view.GuardEvidence(p.Name, result)})
 	}
-	if result.Verdict == inventory.VerdictFailed {
-		why := fmt.Sprintf("pool %s fails a declared check, and its settings and droplets stay: %s", p.Name, result.Message)
-		return api.OperationStopped(api.PoolName(p.Name), why, release.FirstReleaseFix(p.Name, result.Basis))
-	}
 	if !hasPassed {
 		m.Outcome = weakest(successOutcome(m), api.OutcomeUnverified)
 	}
-	return nil
 }

@@ -2,7 +2,6 @@ package operationservice
 
 import (
 	"cmp"
-	"fmt"
 	"time"
 
 	"github.com/doproxy/doproxy/api"
@@ -22,7 +21,7 @@ func withFirstRelease(step change.Step, inner operation) operation {
 	return awaitFirstRelease(step.Pool, inner)
 }
 
-// awaitFirstRelease prolongs an operation until the leader has judged a pool's first release, and fails it if a declared check does.
+// awaitFirstRelease prolongs an operation until the leader has judged a pool's first release.
 func awaitFirstRelease(pool string, inner operation) operation {
 	var start time.Time
 	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
@@ -37,7 +36,8 @@ func awaitFirstRelease(pool string, inner operation) operation {
 			return m, next, err
 		}
 		if !release.IsFirstPending(p) {
-			return m, next, describeFirstResult(m, st, p)
+			describeFirstResult(m, st, p)
+			return m, next, nil
 		}
 
 		if !release.IsFirstDue(st, p) { // as in a pause, or at zero
@@ -65,20 +65,15 @@ func describeFirstWait(p *inventory.Pool, start, now time.Time) (*pb.Operation, 
 }
 
 // describeFirstResult adds the verdict on a first release, if there is one, to an operation that has succeeded otherwise.
-func describeFirstResult(m *pb.Operation, st *inventory.State, p *inventory.Pool) error {
-	guard, isRejected := release.FirstResult(st, p)
+func describeFirstResult(m *pb.Operation, st *inventory.State, p *inventory.Pool) {
+	guard := release.FirstResult(st, p)
 	if guard == nil {
-		return nil
+		return
 	}
 	if len(m.GetEvidence()) == 0 || guard.Verdict != inventory.VerdictPassed { // otherwise that of a route move stays
 		m.Evidence = change.MergeEvidence(m.GetEvidence(), []*pb.Evidence{view.GuardEvidence(p.Name, guard)})
 	}
-	if isRejected {
-		why := fmt.Sprintf("pool %s fails a declared check, and keeps its droplets: %s", p.Name, guard.Message)
-		return api.OperationStopped(api.PoolName(p.Name), why, release.FirstReleaseFix(p.Name, guard.Basis))
-	}
 	if guard.Verdict != inventory.VerdictPassed {
 		m.Outcome = weakest(successOutcome(m), api.OutcomeUnverified)
 	}
-	return nil
 }

@@ -90,7 +90,7 @@ func (s *Service) WatchRelease(ctx context.Context, pool string, generation int6
 		return err
 	}
 	own := progress.RolloutFollower{Store: s.Store, Views: s.Views, Pool: pool, Generation: generation}
-	group := s.releaseOperation(pool, generation, s.awaitFirstContainer)
+	group := withReleaseEnding(pool, s.releaseOperation(pool, generation, s.awaitFirstContainer))
 	var last *pb.WatchRolloutResponse
 	return s.Store.FollowUntil(ctx, func(*inventory.State) (next time.Time, done bool, err error) {
 		st, err := s.Store.State()

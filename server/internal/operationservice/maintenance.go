@@ -55,10 +55,5 @@ func (s *Service) withReleaseWatch(step change.Step, inner operation) operation 
 	if !step.WatchesRequests {
 		return inner
 	}
-	return s.withRequestWatch(step.Pool, watchWords{
-		title:  "Ending the maintenance of " + step.Pool,
-		result: "the maintenance of pool " + step.Pool + " has ended",
-		fix: "its release was deployed during maintenance: see `doproxy logs --pool " + step.Pool + "`, " +
-			"or run `doproxy rollback " + step.Pool + "`",
-	}, inner)
+	return s.withRequestWatch(step.Pool, "Ending the maintenance of "+step.Pool, inner)
 }

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/model/hostcert"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
@@ -110,9 +111,9 @@ func (o operation) forCaller(ctx context.Context, name string) operation {
 func (s *Service) parseOperation(id string) operation {
 	if pool, generation, ok := parseRollout(id); ok {
 		if generation == 0 {
-			return awaitFirstRelease(pool, s.releaseOperation(pool, 0, s.awaitSize))
+			return withReleaseEnding(pool, awaitFirstRelease(pool, s.releaseOperation(pool, 0, s.awaitSize)))
 		}
-		return s.releaseOperation(pool, generation, s.awaitSize)
+		return withReleaseEnding(pool, s.releaseOperation(pool, generation, s.awaitSize))
 	}
 	collection, rest, _ := strings.Cut(id, ".")
 	subject, kind, _ := strings.Cut(rest, ".")
@@ -144,6 +145,8 @@ func (s *Service) parsePoolOperation(pool, kind string) operation {
 	switch parts := strings.Split(kind, "."); {
 	case slices.Contains([]string{api.OperationSize, api.OperationApply, api.OperationRebalance}, kind):
 		return s.poolOperation(pool, kind)
+	case kind == api.OperationVerdict:
+		return withEnding(change.Step{Kind: change.Verdict, Pool: pool, Before: change.UnknownBaseline()}, s.verdictStep(pool))
 	case len(parts) != 2:
 	case parts[0] == api.OperationDrain, parts[0] == progress.OperationUndrain:
 		return (&progress.MemberFollower{Pool: pool, ID: parts[1], IsUndrain: parts[0] == progress.OperationUndrain}).Operation

@@ -15,7 +15,7 @@ import (
 )
 
 // successes are the outcomes without an error. A change has the first that any of its pools has.
-var successes = []string{api.OutcomeDeferred, api.OutcomeUntried, api.OutcomeUnverified, api.OutcomeComplete}
+var successes = []string{api.OutcomeAlreadyFailing, api.OutcomeDeferred, api.OutcomeUntried, api.OutcomeUnverified, api.OutcomeComplete}
 
 // weakest returns the outcome of work whose parts have all succeeded.
 func weakest(outcomes ...string) string {

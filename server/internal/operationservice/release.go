@@ -3,7 +3,6 @@ package operationservice
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/doproxy/doproxy/api"
@@ -16,15 +15,7 @@ import (
 // releaseOperation follows a pool's rollout, and then those of its linked pools. A zero generation selects the current one. size returns
 // the wait for a pool's droplets after its rollout.
 func (s *Service) releaseOperation(pool string, generation int64, size func(pool string) operation) operation {
-	w := s.newReleaseWait(pool, generation, size)
-	progress := withRename(pool, w.progress)
-	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
-		op, next, err := progress(st, now)
-		if err != nil || op.GetState() != pb.Operation_STATE_SUCCEEDED {
-			return op, next, err
-		}
-		return op, next, failedChecksError(st, st.Pools.Get(pool), w.generation)
-	}
+	return withRename(pool, s.newReleaseWait(pool, generation, size).progress)
 }
 
 func (s *Service) newReleaseWait(pool string, generation int64, size func(pool string) operation) *releaseWait {
@@ -106,18 +97,13 @@ func (w *releaseWait) awaitLinked(st *inventory.State, p *inventory.Pool, op *pb
 	return op, time.Time{}, nil
 }
 
-// outageError returns an error if a rollout cannot succeed because of an outage: its pool failed before and still does, or it has
-// completed with most requests failing. wasFollowed means that the caller has seen it in progress, and so gets that result as it was.
-func outageError(st *inventory.State, p *inventory.Pool, wasFollowed bool, now time.Time) error {
-	r := release.CurrentRollout(st, p)
-	if release.StateOf(st, p) == release.PriorOutage {
-		c := release.Conditions(st, p, r, now)[0]
-		return view.WithLog(api.OperationStopped(api.PoolName(p.Name), c.Message, c.Fix), view.StartFailure(st, p).GetLog())
+// priorOutageError returns an error if a rollout cannot succeed, because its pool failed before and still does.
+func priorOutageError(st *inventory.State, p *inventory.Pool, now time.Time) error {
+	if release.StateOf(st, p) != release.PriorOutage {
+		return nil
 	}
-	if (wasFollowed && release.EndedInOutage(r)) || release.MayBeSiteDown(st, r, now) {
-		return api.OperationStopped(api.PoolName(p.Name), release.SiteDownMessage(st, r), release.ReturnAdvice(st, r))
-	}
-	return nil
+	c := release.Conditions(st, p, release.CurrentRollout(st, p), now)[0]
+	return view.WithLog(api.OperationStopped(api.PoolName(p.Name), c.Message, c.Fix), view.StartFailure(st, p).GetLog())
 }
 
 // withSplit adds to the error of a linked pool's rollout that its source keeps the release. stopped may be nil.
@@ -131,25 +117,6 @@ func withSplit(stopped error, st *inventory.State, pool string) error {
 		e.Metadata["fix"] += "\n" + fix
 	}
 	return e
-}
-
-// failedChecksError returns an error if a pool's current generation stays although it fails a declared check, or if the rollout of a
-// linked pool that has followed it does.
-func failedChecksError(st *inventory.State, p *inventory.Pool, generation int64) error {
-	own := release.CurrentRollout(st, p)
-	if own.Generation != generation { // it has a pastResult
-		return nil
-	}
-	for _, member := range append([]*inventory.Pool{p}, release.Linked(st, p.Name)...) {
-		r := release.CurrentRollout(st, member)
-		if r.Started.Before(own.Started) || !release.StaysWithFailedChecks(st, member) {
-			continue
-		}
-		why := fmt.Sprintf("generation %d of pool %s fails a declared check, and stays in service: %s", r.Generation, r.Pool, r.Guard.Message)
-		fix := "see `doproxy logs " + r.Pool + " --app`, and deploy a fix; if the cause is elsewhere, repeat the command once that is repaired"
-		return api.OperationStopped(api.PoolName(r.Pool), why, fix)
-	}
-	return nil
 }
 
 // replacementsStopped returns an error if a bad replacement has stopped a pool's rebalance.

@@ -18,7 +18,6 @@ const stallReportWait = 10 * time.Second
 // rolloutOperation follows a pool's rollout, and then size until enough droplets serve. A zero generation selects the current one.
 func (s *Service) rolloutOperation(pool string, generation int64, size operation) operation {
 	f := progress.RolloutFollower{Store: s.Store, Views: s.Views, Pool: pool, Generation: generation}
-	wasFollowed := false
 	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
 		m, next, err := f.Progress(st, now)
 		if m == nil {
@@ -34,8 +33,7 @@ func (s *Service) rolloutOperation(pool string, generation int64, size operation
 		p := st.Pools.Get(pool)
 		warnings := append(release.GroupKillWarnings(st, p, now), release.GroupExitWarnings(st, p)...)
 		m.Conditions = append(m.Conditions, api.ConditionsToProto(warnings)...)
-		wasFollowed = wasFollowed || op.State != pb.Operation_STATE_SUCCEEDED
-		err = cmp.Or(err, outageError(st, p, wasFollowed, now))
+		err = cmp.Or(err, priorOutageError(st, p, now))
 		if err != nil || op.State != pb.Operation_STATE_SUCCEEDED {
 			return op, explainDrain(op, st, st.Pools.Get(pool), now, next), err
 		}

@@ -88,7 +88,7 @@ func (s *Service) checkKnownToAll(st *inventory.State, p *inventory.Pool) error 
 // endMaintenance never changes backend.maintenance.enabled.
 func (s *Service) endMaintenance(st *inventory.State, p *inventory.Pool, caller *auth.Identity) (d maintenanceDecision, err error) {
 	next := *p
-	step := change.Step{Kind: change.MaintenanceOff, Pool: p.Name}
+	step := change.Step{Kind: change.MaintenanceOff, Pool: p.Name, Before: change.UnknownBaseline()}
 	if manual := p.ManualMaintenance; manual != nil {
 		if err := caller.CheckMaintenanceOf(manual); err != nil {
 			return d, err

@@ -91,7 +91,7 @@ func (s *Service) decideScale(
 	next.ClearFailures()
 	scalein.AcceptRestore(next)
 	s.Store.PutPool(&d.Txn, p, next)
-	d.Operation = txn.Awaiting(change.ForScale(name, int32(p.Desired), int32(next.Desired))...)
+	d.Operation = txn.Awaiting(change.ForScale(name, int32(p.Desired), int32(next.Desired), view.BaselineOf(st, name))...)
 	d.Result = scaled{Previous: p.Desired, Pool: message{view.PoolSummary(st, next)}}
 	d.Result.Pool.Warnings = append(warning.ForScaleToZero(st, p, next), warning.ForRunning(st, next)...)
 	if req.GetValidateOnly() {

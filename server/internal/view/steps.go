@@ -21,10 +21,18 @@ func (b *Builder) PoolSteps(after *inventory.State, asked change.Request, res *p
 	}
 	steps := change.ForPool(asked, res, b.FullPool(after, p, false))
 	isWatched := b.recordBackendChange(after, res)
-	if asked.AwaitsServingOnly {
-		return steps
+	repeatsUnguardedRelease := asked.IsDeploy && release.CurrentRollout(after, p).SkipsGuard
+	asked.SkipsGuard = asked.SkipsGuard || repeatsUnguardedRelease
+	if !asked.AwaitsServingOnly {
+		steps = b.withVerdicts(steps, after, p, asked, res, isWatched)
 	}
+	return withBaseline(steps, after, p, asked, res)
+}
 
+// withVerdicts adds the verdicts that a request waits for or repeats. isWatched is the result of recordBackendChange.
+func (b *Builder) withVerdicts(
+	steps []change.Step, after *inventory.State, p *inventory.Pool, asked change.Request, res *pb.PoolChange, isWatched bool,
+) []change.Step {
 	steps = withSkippedImports(steps, after, p)
 	steps = withFirstRelease(steps, p, asked, res)
 	steps = withCheckRun(steps, after, p, asked, res)
@@ -37,13 +45,15 @@ func (b *Builder) PoolSteps(after *inventory.State, asked change.Request, res *p
 		return steps
 	}
 
-	// The call may repeat one whose release has already ended in an outage, or without proof.
-	if release.MayBeSiteDown(after, release.CurrentRollout(after, p), time.Now()) {
-		steps = append(steps, change.Step{Kind: change.Outage, Pool: name, Subject: name})
-	}
+	// The call may repeat one whose release has already ended without proof.
+	name := p.Name
 	for _, member := range append([]string{name}, res.GetLinkedPools()...) {
 		if p := after.Pools.Get(api.ID(member)); p != nil && b.ReleaseOutcome(after, p) != api.OutcomeComplete {
-			steps = append(steps, change.Step{Kind: change.Verdict, Pool: name, Subject: p.Name})
+			step := change.Step{Kind: change.Verdict, Pool: name, Subject: p.Name}
+			if p.Name != name && asked.IsDeploy && !asked.SkipsGuard { // a linked pool is part of the release
+				step.Before = change.UnknownBaseline()
+			}
+			steps = append(steps, step)
 		}
 	}
 	return append(steps, b.repeatedBackendSteps(after, p, asked)...)
@@ -97,8 +107,7 @@ func (b *Builder) recordBackendChange(after *inventory.State, res *pb.PoolChange
 	return isWatched
 }
 
-// repeatedBackendSteps returns the steps by which a call that changes nothing judges an unproven backend again. Any other outage is only
-// a warning, because the pipeline's next command may deploy the fix.
+// repeatedBackendSteps returns the steps by which a call that changes nothing judges an unproven backend again.
 func (b *Builder) repeatedBackendSteps(st *inventory.State, p *inventory.Pool, asked change.Request) []change.Step {
 	switch r := release.CurrentRollout(st, p); {
 	case asked.IsDeploy, asked.IsOutsideTrial, asked.IsRestore:
@@ -113,11 +122,7 @@ func (b *Builder) repeatedBackendSteps(st *inventory.State, p *inventory.Pool, a
 	if backend, isUnproven := b.unproven.get(p.Name); isUnproven && (backend.isWatched || fails) {
 		return []change.Step{{Kind: change.Apply, Pool: p.Name, WatchesRequests: true}}
 	}
-	if !fails {
-		return nil
-	}
-	text := "most of the recent requests to pool " + p.Name + " failed: see `doproxy logs --pool " + p.Name + "`"
-	return []change.Step{{Kind: change.Warning, Pool: p.Name, Subject: text}}
+	return nil
 }
 
 // isFailing reports whether the nodes' reports show an outage of a pool.
