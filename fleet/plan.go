@@ -70,7 +70,7 @@ func (in *Input) needsAllDroplets(pool *inventory.Pool) bool {
 	return in.inspectAll ||
 		lifecycle.NeedsAllDroplets(pool) ||
 		health.NeedsAllDroplets(pool) ||
-		rollout.NeedsAllDroplets(in.State.Rollouts.Get(pool.Name)) ||
+		rollout.NeedsAllDroplets(in.State, pool) ||
 		capacity.NeedsAllDroplets(pool)
 }
 

@@ -140,6 +140,7 @@ func TestRollbackToABrokenReleaseNamesTheWayBack(t *testing.T) {
 func TestRollbackThatFailsFewerRequestsSucceeds(t *testing.T) {
 	forRates(t, shop("min: 2"), func(s site) {
 		s.expect(0, "deploy shop shop:v2")
+		time.Sleep(untilFinal)
 		s.script("shop", "v1", dosim.Behaviour{ErrorRate: 0.15})
 		s.script("shop", "v2", failsAll)
 		time.Sleep(time.Minute)

@@ -51,7 +51,7 @@ func TestFailuresThatMoveToTheOnlyNewDropletAreNoOutage(t *testing.T) {
 }
 
 func TestPoolThatBreaksSoonAfterADeployCountsAsDown(t *testing.T) {
-	run(t, checking("/orders"), func(s site) {
+	run(t, checkedAtHome("min: 2, rollout: {checks: [{path: /orders}], keep_previous: 0s}"), func(s site) {
 		defer s.startPatientClients(time.Second/4, "/cart")()
 		s.expect(0, "deploy shop shop:v2")
 		s.script("shop", "v2", failsBesideHome)

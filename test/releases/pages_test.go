@@ -277,6 +277,7 @@ func TestPageNeverAdvisesTheReleaseThatFails(t *testing.T) {
 	run(t, shop("min: 2"), func(s site) {
 		defer s.StartClients("shop").Stop()
 		s.expect(0, "deploy shop shop:v2")
+		time.Sleep(untilFinal)
 		s.script("shop", "v2", failsAll)
 		time.Sleep(15 * time.Second)
 		s.expect(0, "rollback shop --no-wait")

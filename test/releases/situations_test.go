@@ -76,9 +76,16 @@ func TestCheckPassesAQuietAPIWhoseUnusedHomePageFails(t *testing.T) {
 	}
 }
 
+func TestLeakAfterACompletedRolloutReturnsToKeptDroplets(t *testing.T) {
+	if got := simulate(t, deployIn("leaks connections slowly", 10), 0); !got.HasOld {
+		t.Error("got only the new release in service, want the old one")
+	}
+}
+
 func TestPageAfterACompletedRolloutNamesTheRollback(t *testing.T) {
 	run := deployIn("leaks connections", 10)
 	run.New.LeaksAfter = 120 // well after the rollout's end
+	run.Rollout = "keep_previous: 0s"
 	simulate(t, run, 0, "CRITICAL pool.errors", "most often at /api/", "roll back with `doproxy rollback shop`")
 }
 

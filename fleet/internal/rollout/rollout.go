@@ -49,7 +49,7 @@ func Evaluate(pool *draft.Pool, evidence *Evidence, isAtLimit bool) (Target, *dr
 
 // isAtRest reports whether a pool has no droplet to judge, and no evidence to drop.
 func isAtRest(p *draft.Pool) bool {
-	if !release.IsRolledOut(p.Rollout()) || release.HasEvidence(p.Rollout()) {
+	if !release.IsRolledOut(p.Rollout()) || release.HasEvidence(p.Rollout()) || release.HasCollapsed(p.View.State, p.Record()) {
 		return false
 	}
 	return !slices.ContainsFunc(p.Droplets(), p.IsOnTrial)

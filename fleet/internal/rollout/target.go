@@ -23,8 +23,10 @@ func Size(p *draft.Pool) int {
 	return release.TargetOf(observation(p)).Size(p.Record())
 }
 
-// NeedsAllDroplets reports whether a pool's rollout, which may be nil, has yet to replace or judge droplets.
-func NeedsAllDroplets(r *inventory.Rollout) bool { return !release.IsRolledOut(r) }
+// NeedsAllDroplets reports whether a pool's rollout has yet to replace or judge droplets, or may be reopened.
+func NeedsAllDroplets(st *inventory.State, p *inventory.Pool) bool {
+	return !release.IsRolledOut(st.Rollouts.Get(p.Name)) || release.HasCollapsed(st, p)
+}
 
 // NextGeneration returns the generation of new droplets that are not on trial.
 func NextGeneration(p *draft.Pool) int64 {

@@ -53,7 +53,7 @@ func Advance(o Observation) Step {
 	switch m.state() {
 	case Untried, Held, AwaitingStart, Failed: // there is nothing to judge
 	case Complete:
-		m.advanceTrial()
+		m.advanceComplete()
 	case Paused, Inconclusive:
 		m.guardSuspended()
 	default:
@@ -120,6 +120,11 @@ func (m *machine) baseline() inventory.Baseline {
 
 // advanceRollout has the transitions of a rollout that is in progress.
 func (m *machine) advanceRollout() {
+	if isReopened(m.State, m.Rollout) {
+		m.advanceReopened()
+		return
+	}
+
 	m.recordPeakSize()
 	m.recordErrors()
 	decision := m.decide()

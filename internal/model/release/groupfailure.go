@@ -39,7 +39,8 @@ func wouldRollbackHarm(st *inventory.State, source *inventory.Pool) bool {
 	}
 	return slices.ContainsFunc(append(Linked(st, source.Name), source), func(p *inventory.Pool) bool {
 		r := CurrentRollout(st, p)
-		servesRelease := !IsBehind(p, st.Pools.Get(p.Template.Source())) && HasNewServed(st, r) && StateOf(st, p) != Failed
+		hasServed := IsRolledOut(r) || HasNewServed(st, r) // a complete rollout has no new droplets
+		servesRelease := !IsBehind(p, st.Pools.Get(p.Template.Source())) && hasServed && StateOf(st, p) != Failed
 		return servesRelease && judge.IsWorse(float64(r.Errors.OldPercent)/allFail, r.Errors.NewPercent)
 	})
 }
@@ -55,7 +56,7 @@ func mayRollBackGroup(st *inventory.State, source *inventory.Pool) bool {
 	}
 	hasServed := hasServedRelease(st, source) || wasRolledOutBefore(st, source)
 	isFinal := hasServed && isStableRelease(st, source, source.Template.Container)
-	return !isFinal
+	return !isFinal || hasReopenedLinkedPool(st, source)
 }
 
 // wasRolledOutBefore reports whether a source's release has replaced its predecessor in an earlier generation, as before a restart. A

@@ -128,6 +128,12 @@ func (s start) isStillOnFirstBoot() bool {
 	return p.Failures == 0 && !s.hasLastWorked() // after failed creates, hasLastWorked is also false of a pool that has served
 }
 
+// hasLostComparison reports whether the release that ends was rejected after its rollout had been reopened.
+func (s start) hasLostComparison() bool {
+	isRejected := s.intent.Kind == Revert || StateOf(s.st, s.current) == Failed
+	return isRejected && isReopened(s.st, s.last)
+}
+
 // completionOf returns when the generation that ends completed, or zero if it is nothing to roll back to.
 func (s start) completionOf(ended *inventory.Generation) time.Time {
 	p := s.current
@@ -139,7 +145,7 @@ func (s start) completionOf(ended *inventory.Generation) time.Time {
 		return time.Time{}
 	case hasFailedToStart && !slices.ContainsFunc(s.st.PoolDroplets(p.Name), hasServed):
 		return time.Time{}
-	case s.isStillOnFirstBoot():
+	case s.isStillOnFirstBoot(), s.hasLostComparison():
 		return time.Time{}
 	case !ended.Completed.IsZero(), !s.isLastStable():
 		return ended.Completed

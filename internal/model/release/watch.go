@@ -81,8 +81,9 @@ type Watch struct {
 func (w *Watch) Observe(st *inventory.State, p *inventory.Pool, now time.Time) *Watch {
 	r := CurrentRollout(st, p)
 	serving := servingNew(st, r)
-	subject := fmt.Sprint(Period(r), p.RolloutChecks()) // earlier probes say nothing about other checks
-	if r.Phase == inventory.RolloutComplete {           // each replacement may boot another build of the image
+	// Earlier probes say nothing about other checks, and failures from before kept droplets serve may be those of an outage that has ended.
+	subject := fmt.Sprint(Period(r), p.RolloutChecks(), servesRestarted(st, r))
+	if r.Phase == inventory.RolloutComplete { // each replacement may boot another build of the image
 		subject = fmt.Sprint(r.Generation, serving)
 	}
 

@@ -6,12 +6,14 @@ import (
 
 	"github.com/doproxy/doproxy/internal/model/judge"
 	"github.com/doproxy/doproxy/internal/model/probing"
+	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
 
 // A release can begin to fail after its old droplets have stopped, as with a leak. While its rollout is open, the kept droplets then
 // restart beside the new ones, once. The usual comparison decides from there, because a migration may have broken them.
+// collapse.go reopens a rollout that has just completed.
 
 // judgeWayBack returns the decision about new droplets that have no old one beside them, and false if kept droplets do not change it.
 // alone is the judge's result without a comparison.
@@ -58,7 +60,7 @@ func (m *machine) findWayBack(isSelected func(Droplet) bool) (Droplet, bool) {
 }
 
 func (m *machine) restartDeadline(d Droplet) time.Time {
-	return m.Clock.Deadline(d.Since, maxPatience(m.Pool))
+	return m.Clock.Deadline(timing.Later(d.Since, m.Rollout.Since), maxPatience(m.Pool))
 }
 
 func (m *machine) awaitRestart(d Droplet) Decision {
