@@ -120,7 +120,7 @@ func sendSlowRequest(t *testing.T, configure func(*haproxy.Backend)) (err error)
 
 	var client sync.WaitGroup
 	client.Go(func() {
-		res, failure := (&http.Client{}).Get("http://" + r.front + "/slow")
+		res, failure := new(http.Client).Post("http://"+r.front+"/slow", "", nil) // HAProxy would retry a GET
 		if err = failure; err == nil && res.Body.Close() == nil && res.StatusCode != http.StatusOK {
 			err = fmt.Errorf("status %d", res.StatusCode)
 		}
