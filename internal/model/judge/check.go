@@ -8,7 +8,7 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// A pool's check is its declared ones, or else its general route. That default is a check only while the old side passes it.
+// A pool's check is its declared ones, or else its general route. That default is no check where the old side fails it.
 
 func (t trial) probes() responses {
 	if t.HasChecks && !t.Probes.PassedBefore() { // the declaration is enough
@@ -19,7 +19,8 @@ func (t trial) probes() responses {
 
 // hasCheck reports whether the new side must pass its probes.
 func (t trial) hasCheck() bool {
-	if t.HasChecks {
+	isFirst := t.Role == Instead && t.Probes.Before.Add(total(t.Probes.Old)).Requests == 0
+	if t.HasChecks || isFirst {
 		return true
 	}
 	if old := lately(t.Probes.Old, minRequests); old.Requests >= minRequests {

@@ -169,6 +169,7 @@ func TestLateBreakdownIsAwaited(t *testing.T) {
 
 func TestFailingIsNotUnverified(t *testing.T) {
 	alwaysFailing := probing.Evidence{Before: counts(5, 5), New: failing.New, Old: failing.New, Failure: failing.Failure}
+	alone := probing.Evidence{New: failing.New, Failure: failing.Failure}
 	before := func(failures int64) Before { return Before{Clients: counts(100, failures)} }
 	crawled := works
 	crawled.Neutral = 300
@@ -177,15 +178,16 @@ func TestFailingIsNotUnverified(t *testing.T) {
 		change
 		want Failing
 	}{
-		"no evidence":           {change{age: time.Hour}, NotFailing},
-		"under half, as before": {change{Evidence: Evidence{New: failsSome, Old: failsSome, Before: before(40)}}, NotFailing},
-		"most, as before":       {change{Evidence: Evidence{New: fails, Old: fails, Before: before(100)}}, StillDown},
-		"below a written limit": {change{Evidence: Evidence{New: failsSome, Old: works}, rules: func(r *Rules) { r.MaxErrorRate = 0.6 }}, Worse},
-		"a first release":       {change{Evidence: Evidence{New: failsSome}, rules: as(Instead)}, Worse},
-		"only failed probes":    {change{Evidence: Evidence{Probes: alwaysFailing}}, StillDown},
-		"and a crawler":         {change{Evidence: Evidence{New: crawled, Probes: alwaysFailing}}, StillDown},
-		"and served clients":    {change{Evidence: Evidence{New: works, Probes: alwaysFailing}}, NotFailing},
-		"a rollback's check":    {change{Evidence: Evidence{New: works, Probes: failing}, rules: as(Reported)}, StillDown},
+		"no evidence":             {change{age: time.Hour}, NotFailing},
+		"under half, as before":   {change{Evidence: Evidence{New: failsSome, Old: failsSome, Before: before(40)}}, NotFailing},
+		"most, as before":         {change{Evidence: Evidence{New: fails, Old: fails, Before: before(100)}}, StillDown},
+		"below a written limit":   {change{Evidence: Evidence{New: failsSome, Old: works}, rules: func(r *Rules) { r.MaxErrorRate = 0.6 }}, Worse},
+		"a first release":         {change{Evidence: Evidence{New: failsSome}, rules: as(Instead)}, Worse},
+		"only failed probes":      {change{Evidence: Evidence{Probes: alwaysFailing}}, StillDown},
+		"and a crawler":           {change{Evidence: Evidence{New: crawled, Probes: alwaysFailing}}, StillDown},
+		"and served clients":      {change{Evidence: Evidence{New: works, Probes: alwaysFailing}}, NotFailing},
+		"a first release's check": {change{Evidence: Evidence{New: works, Probes: alone}, rules: as(Instead)}, StillDown},
+		"a rollback's check":      {change{Evidence: Evidence{New: works, Probes: failing}, rules: as(Reported)}, StillDown},
 	} {
 		if got := tc.judge(); got.Failing != tc.want {
 			t.Errorf("%s: got the degree %d (%s), want %d", name, got.Failing, got.Message, tc.want)
