@@ -210,6 +210,18 @@ func TestGroupDoesNotReturnToDropletsThatAMigrationHasBroken(t *testing.T) {
 	}
 }
 
+func TestQuietGroupDoesNotReturnToDropletsThatAMigrationHasBroken(t *testing.T) {
+	run(t, shop("min: 2")+checkedJobs("min: 1"), func(s site) {
+		s.script("jobs", "v2", takesNoJobs)
+		s.expect(0, "deploy shop shop:v2 --no-wait")
+		s.awaitMigration()
+		s.script("shop", "v1", failsAll)
+
+		s.expect(4, "deploy shop shop:v2", "pool jobs keeps shop:v1")
+		s.wantList("serving", s.serving(), "v2", "v2")
+	})
+}
+
 // awaitMigration waits until the release command of shop has run.
 func (s site) awaitMigration() {
 	s.t.Helper()

@@ -37,6 +37,8 @@ type Need struct {
 	Starting Target
 	// NotBefore postpones the next probe of New.
 	NotBefore time.Time
+	// RechecksOld means that a migration may have broken the old side since its baseline. It then gets a probe, and more while those fail.
+	RechecksOld bool
 	// IsWaiting means that the change cannot continue without further probes, as in an outage. Those continue at SlowPace beyond the budget.
 	IsWaiting bool
 }
@@ -68,7 +70,7 @@ func (n Need) turns(now time.Time) (all []turn) {
 		add(Baseline, n.Baseline, time.Time{})
 	}
 	add(New, n.New, n.NotBefore)
-	if s.owed > 0 {
+	if s.owed > 0 || (n.RechecksOld && s.needsRecheck()) {
 		add(Old, n.Old, time.Time{})
 	}
 	return all

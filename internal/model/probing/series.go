@@ -134,6 +134,13 @@ func (s *Series) needsBaseline(now time.Time) bool {
 	return 2*baseline.Failures >= max(1, baseline.Requests)
 }
 
+// needsRecheck reports whether the old side has yet to pass a probe after its baseline, or to fail MaxBaseline of them.
+func (s *Series) needsRecheck() bool {
+	t := s.bySide[Old]
+	hasPassed := slices.ContainsFunc(s.results, func(r Result) bool { return r.Side == Old && !r.HasFailed() })
+	return t.open == 0 && t.sent < MaxBaseline && !hasPassed
+}
+
 func (s *Series) start(side Side, d *inventory.Droplet, now time.Time) {
 	t := &s.bySide[side]
 	if t.sent == 0 {
@@ -149,7 +156,7 @@ func (s *Series) start(side Side, d *inventory.Droplet, now time.Time) {
 	}
 	s.lastSent[d.Name] = now
 	if side == Old {
-		s.owed--
+		s.owed = max(0, s.owed-1)
 	}
 }
 

@@ -1,6 +1,7 @@
 package release
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -25,7 +26,22 @@ func (w *Watch) ProbeNeed(st *inventory.State, p *inventory.Pool, now time.Time)
 		need.New = probing.Target{State: st, Droplets: latest}
 	}
 	need.Old = need.Baseline
+	need.RechecksOld = w.hasBegun() && w.probes.PassedBefore() && isInMigratedGroup(st, p)
 	return need
+}
+
+// isInMigratedGroup reports whether another pool's failure could return a pool to droplets that a release command has broken.
+func isInMigratedGroup(st *inventory.State, p *inventory.Pool) bool {
+	source := cmp.Or(st.Pools.Get(p.Template.Source()), p)
+	c := source.Template.Container
+	return c != nil && len(c.ReleaseCommand) > 0 && len(Linked(st, source.Name)) > 0
+}
+
+// doOnlyOldFail reports whether the old droplets have begun to fail the check that the new ones pass.
+func (w *Watch) doOnlyOldFail() bool {
+	old := w.probes.Old.Since(time.Time{})
+	doOldFail := old.Failures >= probing.MaxBaseline && old.Failures == old.Requests
+	return w.probes.PassedBefore() && doOldFail && len(w.probes.New) > 0 && !hasJustFailed(w.probes.New)
 }
 
 func isInRotation(d *inventory.Droplet) bool { return d.Phase == inventory.Serving }

@@ -17,7 +17,8 @@ func (m *machine) recordErrors() {
 	}
 	next := judge.UpdateErrors(m.Rollout.Errors, m.Watch.evidence())
 	haveOldLeftDown := m.Rollout.Errors.OldPercent == allFail && !m.servesOld()
-	if haveOldLeftDown || m.areMostOldDown() && m.isAnyNewUp() { // droplets that are down get no requests that could fail
+	areOldDown := m.areMostOldDown() || m.Watch.doOnlyOldFail() // they may get no requests that could fail
+	if haveOldLeftDown || (areOldDown && m.isAnyNewUp()) {
 		next.OldPercent = allFail
 	}
 	if next != m.Rollout.Errors {
