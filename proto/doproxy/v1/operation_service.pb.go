@@ -291,6 +291,7 @@ type Operation struct {
 	//	  It covers less than a change: old droplets count, so it can succeed while a release fails
 	//	operations/settings.{section}: ingress, firewalls or load_balancers is in effect
 	//	operations/pools.{pool}.rebalance
+	//	operations/pools.{pool}.verdict: ends immediately, with an error if the pool is known to be failing
 	//	operations/pools.{pool}.rollout: the rollout; append ".{generation}" for a specific generation
 	//	operations/pools.{pool}.drain.{id} and .undrain.{id}: as returned by MemberService
 	//	operations/nodes.{node}.drain
@@ -327,9 +328,11 @@ type Operation struct {
 	//	unverified: it completed without evidence that its requests succeed
 	//	untried: the pool has no droplets to try the release on
 	//	deferred: a part is only stored, as it waits for a manual start, a pause or an earlier outage
+	//	already-failing: an apply started no release, and its pool fails as it did before
 	//
 	// With an error, one of:
 	//
+	//	failing: the change is in effect, and leaves a pool failing, as its evidence shows
 	//	rolled-back: automatically, or by request before it had completed
 	//	superseded: another change replaced it
 	//	migration-failed: the release command failed, or its outcome is unknown

@@ -993,7 +993,7 @@ type Generation struct {
 	// Why the leader rolled back the previous generation, unless its canary analysis failed. Set only
 	// by ListGenerations.
 	RevertReason string `protobuf:"bytes,12,opt,name=revert_reason,json=revertReason,proto3" json:"revert_reason,omitempty"`
-	// What became of the generation: "complete", "unverified", "rolled-back", "failed" or "superseded".
+	// What became of the generation: "complete", "unverified", "failing", "rolled-back", "failed" or "superseded".
 	// The current one has Rollout.state until it is complete. Set only by ListGenerations.
 	Outcome string `protobuf:"bytes,13,opt,name=outcome,proto3" json:"outcome,omitempty"`
 	// Human-readable reason for the outcome. Empty if there is nothing to explain.
@@ -1418,8 +1418,8 @@ func (x *RolloutForecast) GetProtected() int32 {
 // What the rollout guard knew about a generation when its rollout completed.
 type GuardResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// "passed", "inconclusive" (the release is unverified), or "failed" (a quarter or more of the
-	// clients' requests fail).
+	// "passed", "inconclusive" (there is no evidence, or it fails no more than before), or "failed"
+	// (it is known to fail a check or many requests).
 	Verdict string `protobuf:"bytes,1,opt,name=verdict,proto3" json:"verdict,omitempty"`
 	// The evidence, such as "0 of 120 requests failed".
 	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
