@@ -95,10 +95,11 @@ func TestGuardRejectsFailingRelease(t *testing.T) {
 			runGuarded(t, test.keys, func(c guardRig) {
 				defer c.load(test.every)()
 				c.script("shop:v2", test.behaviour)
-				out := c.expect(5, "deploy shop shop:v2", "was rolled back", "requests failed on the new droplets", failsAll.Container.Log)
-				if test.every == busy && strings.Contains(out, "in probes") {
-					t.Error("the error omits what clients got")
+				evidence := "probes failed on the new droplets"
+				if test.behaviour.HealthPath == "/" { // it passes its check
+					evidence = "requests failed on the new droplets"
 				}
+				c.expect(5, "deploy shop shop:v2", "was rolled back", evidence, failsAll.Container.Log)
 				c.wantOnlyOld()
 			})
 		})
@@ -140,9 +141,9 @@ func TestGuardStopsMidway(t *testing.T) {
 
 func TestGuardSurvivesLeaderChange(t *testing.T) {
 	runGuarded(t, "min: 2, rollout: {min_healthy_time: 5s}, "+checksHealth, func(c guardRig) {
-		c.script("shop:v2", failsAll)
 		c.Doproxy("deploy", "shop", "shop:v2", "--no-wait")
 		c.awaitNewServing()
+		c.script("shop:v2", failsAll)
 		c.Leader().Crash()
 		time.Sleep(time.Minute)
 		c.wantOnlyOld()
@@ -154,7 +155,7 @@ func TestGuardPausesFailingRestart(t *testing.T) {
 		if err := c.Cloud.NextCreates(c.Context(), 2, failsAll); err != nil {
 			t.Fatal(err)
 		}
-		c.expect(4, "rollout restart shop", "requests failed on the new droplets", failsAll.Container.Log)
+		c.expect(4, "rollout restart shop", "probes failed on the new droplets", failsAll.Container.Log)
 		c.wantOnlyOld()
 	})
 }

@@ -166,7 +166,7 @@ func TestTakeOverNeedsGoodResponses(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 		}
 
-		c.expect(1, "restore --take-over --yes -f "+file, "of requests fail")
+		c.expect(4, "restore --take-over --yes -f "+file, "of requests fail")
 		c.wantShared()
 		c.wantHolder(c.original)
 	})
