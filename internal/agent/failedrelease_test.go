@@ -310,7 +310,7 @@ func TestReleaseOnPoolAtZeroHasCanary(t *testing.T) {
 		verdict inventory.Verdict
 	}{
 		"it passes":                  {func(releaseRig) {}, nextImage, inventory.VerdictPassed},
-		"it returns errors":          {func(c releaseRig) { c.behave(nextImage, dosim.Behaviour{ErrorRate: 1}) }, formerImage, inventory.VerdictFailed},
+		"it fails its check":         {func(c releaseRig) { c.behave(nextImage, dosim.Behaviour{ErrorRate: 1}) }, formerImage, ""},
 		"the old template is broken": {func(c releaseRig) { c.behave(formerImage, dosim.Behaviour{NoApp: true}) }, nextImage, ""},
 		"the old image is deleted":   {func(c releaseRig) { c.check(c.Cloud.Retire(c.Context(), formerImage)) }, nextImage, ""},
 	} {

@@ -76,7 +76,7 @@ func TestPagesNameTheCause(t *testing.T) {
 		cause, effect, command string
 	}{
 		"bad deploy": {
-			stage: func(p *pages) { p.Doproxy("deploy", "web", "shop:v2"); failRequests(p) },
+			stage: func(p *pages) { p.Doproxy("deploy", "web", "shop:v2", "--skip-guard"); failRequests(p) },
 			cause: `[Gg]eneration \d \(shop:v2\) was deployed at`, effect: "requests fail", command: "rollback web",
 		},
 		"deploy that fails requests": {

@@ -70,7 +70,7 @@ func TestBadReplacementForAgeStopsFurtherOnes(t *testing.T) {
 				replaceLeader(c.Cluster)
 				time.Sleep(10 * time.Minute)
 				c.wantCreated("shop", test.created)
-				c.expect(0, "status", "replacements are stopped", "requests failed on the new droplets")
+				c.expect(0, "status", "replacements are stopped", "failed on the new droplets")
 
 				c.expect(0, "resume shop")
 				c.awaitOldDrained()
@@ -153,7 +153,7 @@ func TestReleaseThatFailsDefaultHealthCheckFailsSoon(t *testing.T) {
 }
 
 //test:tier full (slow)
-func TestClientsOutweighProbes(t *testing.T) {
+func TestClientsDoNotOutweighProbes(t *testing.T) {
 	// Probes request /, which fails. Clients and health checks request /cart, which works.
 	failsHome := dosim.Behaviour{ErrorRate: 1, ErrorStatus: 503, HealthPath: "/cart"}
 	const keys = "min: 2, backend: {hosts: [shop.test], health_path: /cart}"
@@ -162,17 +162,17 @@ func TestClientsOutweighProbes(t *testing.T) {
 		runGuarded(t, keys, func(c guardRig) {
 			defer c.load(time.Second)()
 			c.script("shop:v2", failsHome)
-			c.expect(0, "deploy shop shop:v2", "Success")
+			c.expect(5, "deploy shop shop:v2", "probes failed")
 		})
 	})
 	t.Run("without clients", func(t *testing.T) {
 		runGuarded(t, keys, func(c guardRig) {
 			c.script("shop:v2", failsHome)
-			c.expect(5, "deploy shop shop:v2", "in probes", "--skip-guard")
+			c.expect(5, "deploy shop shop:v2", "probes failed", "--skip-guard")
 			c.expect(0, "deploy shop shop:v2 --skip-guard")
 			c.script("shop:v3", failsHome)
 			c.script("shop:v2", dosim.Behaviour{})
-			c.expect(5, "deploy shop shop:v3", "in probes") // the flag was for one deploy
+			c.expect(5, "deploy shop shop:v3", "probes failed") // the flag was for one deploy
 		})
 	})
 }
@@ -301,7 +301,7 @@ func TestRollbackToBrokenReleaseFails(t *testing.T) {
 				working := c.serving()
 				c.script("shop:v1", failsAll)
 
-				c.wantWithout(c.expect(4, "rollback shop", "requests failed", "--to 2"), "Success")
+				c.wantWithout(c.expect(4, "rollback shop", name+" failed", "--to 2"), "Success")
 				c.expect(4, "rollback shop", "already a rollback", "--to N): 2;")
 				time.Sleep(time.Minute)
 				c.expect(0, "rollback shop --to 2", "Success")
@@ -431,7 +431,7 @@ func TestHistoryHasEachOutcome(t *testing.T) {
 		// A row of the table may wrap.
 		got := strings.Join(strings.Fields(c.Doproxy("rollout", "history", "shop", "-o", "table")), " ")
 		want := regexp.MustCompile(`undo: .*; rolled back: by request .* shop:v3 [^;]*; superseded.* revert: .* generation 1 again ` +
-			`[^;]*; rolled back: \d+ of \d+ requests failed`)
+			`[^;]*; rolled back: \d+ of \d+ probes failed`)
 		if !want.MatchString(got) {
 			t.Errorf("got %s\nwant %s", got, want)
 		}
@@ -495,7 +495,7 @@ func TestBadReplacementStopsRebalance(t *testing.T) {
 		time.Sleep(10 * time.Minute)
 
 		c.wantServing(c.old...)
-		c.expect(0, "status", "replacements are stopped", "requests failed on the new droplets")
+		c.expect(0, "status", "replacements are stopped", "probes failed on the new droplets")
 		if got, want := c.pool().NextOrdinal, created+1; got != want {
 			t.Errorf("the next ordinal is %d, want %d after one replacement", got, want)
 		}

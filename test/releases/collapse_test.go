@@ -95,6 +95,8 @@ func TestCrashesAfterCompletionReturnToKeptDroplets(t *testing.T) {
 
 		s.wantServingSoon("v1", "v1")
 		s.wantGoodResponses()
+		time.Sleep(untilFinal)
+		s.expect(0, "rollout history shop", "revert")
 	})
 }
 

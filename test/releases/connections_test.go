@@ -20,7 +20,7 @@ func connectsAfter(delay time.Duration) dosim.Behaviour {
 func TestWorkerThatCannotReachItsQueueReplacesNone(t *testing.T) {
 	run(t, shop("min: 1")+jobs("min: 2"), func(s site) {
 		s.script("jobs", "v2", connectsAfter(neverConnects))
-		s.expect(4, "deploy shop shop:v2", "has not connected", "rollout.guard", lostBroker) // shop has completed, so jobs fails alone
+		s.expect(5, "deploy shop shop:v2", "has not connected", "rollout.guard", lostBroker)
 		time.Sleep(2 * time.Minute)
 		s.wantList("workers", s.running("jobs"), "v1", "v1")
 

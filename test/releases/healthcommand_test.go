@@ -159,15 +159,17 @@ func TestSkippedGuardRetriesAWorker(t *testing.T) {
 	for name, c := range map[string]struct {
 		pools, deploy string
 		next          dosim.Behaviour
+		exit          int
 	}{
-		"short polls":      {worker("v1", "command: [work]"), "deploy jobs shop:v2", connectsAfter(neverConnects)},
-		"a linked pool":    {shop("min: 1") + checkedJobs("min: 1"), "deploy shop shop:v2", takesNoJobs},
-		"a health command": {checkedWorkers("v1", "min: 1"), "deploy jobs shop:v2", takesNoJobs},
+		"short polls":      {worker("v1", "command: [work]"), "deploy jobs shop:v2", connectsAfter(neverConnects), 4},
+		"a linked pool":    {shop("min: 1") + checkedJobs("min: 1"), "deploy shop shop:v2", takesNoJobs, 5},
+		"a health command": {checkedWorkers("v1", "min: 1"), "deploy jobs shop:v2", takesNoJobs, 4},
 	} {
 		t.Run(name, func(t *testing.T) {
 			run(t, c.pools, func(s site) {
 				s.script("jobs", "v2", c.next)
-				s.expect(4, c.deploy)
+				s.expect(c.exit, c.deploy)
+				time.Sleep(time.Second) // a linked pool follows the rollback
 				s.wantNone(s.expect(0, c.deploy+" --skip-guard"), "passed their health command")
 				s.wantList("workers", s.running("jobs"), "v2")
 
@@ -327,7 +329,7 @@ func TestHealthCommandOfACITokenSurvivesARestore(t *testing.T) {
 }
 
 func TestRollbackSkipsAReleaseThatALinkedWorkerRejected(t *testing.T) {
-	run(t, shop("min: 1")+checkedJobs("min: 1"), func(s site) {
+	run(t, shop("min: 1, rollout: {guard: none}")+checkedJobs("min: 1"), func(s site) {
 		s.script("jobs", "v2", takesNoJobs)
 		s.expect(4, "deploy shop shop:v2", "pool shop runs shop:v2, and pool jobs keeps shop:v1", "`doproxy rollback shop`")
 		s.expect(0, "deploy shop shop:v3")

@@ -123,7 +123,7 @@ func TestEveryWaitForReleaseHasOneResultThatStays(t *testing.T) {
 	}{
 		"good":              {pools: shop("min: 1") + jobs("min: 1"), isRepeatable: true, want: complete},
 		"crashing worker":   {pools: shop("min: 1") + jobs("min: 1"), worker: crashes, want: rolledBack},
-		"late worker crash": {pools: shop("min: 1") + jobs("min: 1, rollout: {max_surge: 0, max_unavailable: 1}"), worker: crashes, want: failed},
+		"late worker crash": {pools: shop("min: 1") + jobs("min: 1, rollout: {max_surge: 0, max_unavailable: 1}"), worker: crashes, want: rolledBack},
 		"crash":             {pools: shop("min: 1"), web: crashes, isRepeatable: true, want: failed},
 		"failing requests":  {pools: shop("min: 1"), web: failsAll, want: rolledBack},
 		"failed migration":  {pools: shop("min: 1"), web: failsMigration, isRepeatable: true, want: migrationFailed},

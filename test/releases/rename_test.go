@@ -200,6 +200,7 @@ func TestRollbackThatRejectsTheNewName(t *testing.T) {
 func TestFixNamesTheHostThatARollbackRejects(t *testing.T) {
 	runRename(t, 1, asBefore, func(s site) {
 		s.withVisitors(func() { s.expect(0, "apply -f "+s.namedShop("v2", renamed)) })
+		time.Sleep(untilFinal)
 		s.script("shop", "v2", failsAll)
 		clients := s.StartClients("shop")
 		defer clients.Stop()

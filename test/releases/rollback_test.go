@@ -12,10 +12,15 @@ import (
 
 func TestRollbackRestoresNoUnprovenReplacement(t *testing.T) {
 	run(t, shop("min: 2, policy: {max_age: 1h}"), func(s site) {
-		s.check(s.Cloud.NextCreates(s.Context(), 2, failsAll))
 		s.Skip(55 * time.Minute)
-		defer s.StartClients("shop").Stop() // without clients, droplets that fail their probes never serve
+		defer s.StartClients("shop").Stop()
 		s.awaitVersions("v1", "v1", "v1", "v1")
+		for _, d := range s.State().PoolDroplets("shop") {
+			if d.IsOnTrial { // it has passed its check, and breaks only now
+				_, err := s.Cloud.SetDroplet(s.Context(), int(d.ID), dosim.DropletChange{ErrorRate: new(1.0)})
+				s.check(err)
+			}
+		}
 		s.expect(0, "deploy shop shop:v2")
 
 		s.expect(0, "rollback shop")

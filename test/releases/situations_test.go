@@ -106,7 +106,7 @@ func TestIntentionalErrorsDoNotMakeAnEqualReleaseARepair(t *testing.T) {
 	for seed := range uint64(3) { // which side gets the first requests varies
 		run := deployIn("intentional 503 to a poller", 0)
 		run.Seed += seed
-		if got, least := simulate(t, run, 0, "unverified", "/api/export").Took, plain-5*time.Second; got < least {
+		if got, least := simulate(t, run, 4, "is failing", "/api/export").Took, plain-5*time.Second; got < least {
 			t.Errorf("%s: the deploy took %s, want at least %s", run, got, least)
 		}
 	}

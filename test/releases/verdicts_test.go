@@ -27,8 +27,8 @@ func TestErrorRateDecidesARelease(t *testing.T) {
 	}{
 		"above the default limit": {"min: 2", 0.38, 5, "most often at /cart", "v1"},
 		"below a declared limit":  {"min: 2, rollout: {max_error_rate: 60%}", 0.38, 4, "is failing", "v2"},
-		"worse, below the limit":  {"min: 2", 0.15, 4, "on the old ones", "v2"},
-		"above a strict limit":    {"min: 2, rollout: {max_error_rate: 5%}", 0.15, 5, "was rolled back", "v1"},
+		"worse, below the limit":  {"min: 2, rollout: {max_error_rate: 25%}", 0.15, 4, "on the old ones", "v2"},
+		"enough to page":          {"min: 2", 0.15, 5, "was rolled back", "v1"},
 		"rare errors":             {"min: 2", 0.005, 0, "Success", "v2"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -69,7 +69,12 @@ func TestEqualReleaseIsNotBlamedForAPathThatAlwaysFails(t *testing.T) {
 				defer s.startPatientClients(1500*time.Millisecond, paths...)()
 				time.Sleep(30 * time.Second)
 
-				if output := s.expect(0, "deploy shop shop:v2"); strings.Contains(output, "unverified") {
+				switch output, exit := s.try("deploy shop shop:v2"); {
+				case exit == 4: // half of its requests fail, which is where a pool is failing whatever it did before
+					s.wantSentence(output, `is failing, and the change stays in effect: .* at /widget`)
+				case exit != 0:
+					t.Errorf("got the exit code %d, want 0 or 4", exit)
+				case strings.Contains(output, "unverified"):
 					s.wantSentence(output, `unverified: .* at /widget`)
 				}
 				s.wantList("serving", s.serving(), "v2")

@@ -120,7 +120,7 @@ func (m *machine) baseline() inventory.Baseline {
 
 // advanceRollout has the transitions of a rollout that is in progress.
 func (m *machine) advanceRollout() {
-	if isReopened(m.State, m.Rollout) {
+	if IsReopened(m.State, m.Rollout) {
 		m.advanceReopened()
 		return
 	}

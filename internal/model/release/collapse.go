@@ -24,7 +24,8 @@ func HasCollapsed(st *inventory.State, p *inventory.Pool) bool {
 	}
 	report := verdict.ReportOf(st, p.Name)
 	latest := verdict.Counts{Requests: report.LatestRequests, Failures: report.LatestFailures}
-	failsMost := report.IsBad(verdict.Gross) && latest.Ratio() >= verdict.Gross.Ratio
+	hasRecovered := latest.Requests > 0 && latest.Ratio() < verdict.Gross.Ratio // nodes may omit their latest requests
+	failsMost := report.IsBad(verdict.Gross) && !hasRecovered
 	if !failsMost || p.IsInMaintenance() || !hasGuard(p, r) {
 		return false
 	}
@@ -94,14 +95,14 @@ func hasStoredCompletion(st *inventory.State, r *inventory.Rollout) bool {
 	return g != nil && !g.Completed.IsZero()
 }
 
-// isReopened reports whether a rollout, which may be nil, is in progress again because its release HasCollapsed.
-func isReopened(st *inventory.State, r *inventory.Rollout) bool {
+// IsReopened reports whether a rollout, which may be nil, is in progress again because its release HasCollapsed.
+func IsReopened(st *inventory.State, r *inventory.Rollout) bool {
 	return IsInProgress(r) && r.Stable != r.Generation && hasStoredCompletion(st, r)
 }
 
 // hasReopenedLinkedPool reports whether a linked pool has collapsed with a release from which its source still has a way back.
 func hasReopenedLinkedPool(st *inventory.State, source *inventory.Pool) bool {
-	isReopenedPool := func(p *inventory.Pool) bool { return isReopened(st, st.Rollouts.Get(p.Name)) }
+	isReopenedPool := func(p *inventory.Pool) bool { return IsReopened(st, st.Rollouts.Get(p.Name)) }
 	return slices.ContainsFunc(Linked(st, source.Name), isReopenedPool) && hasKeptWayBack(st, source)
 }
 
@@ -186,7 +187,7 @@ func (m *machine) hasStoppedAgain(d Droplet) bool { return m.wasRestarted(d) && 
 
 // servesRestarted reports whether kept droplets serve again in a reopened rollout.
 func servesRestarted(st *inventory.State, r *inventory.Rollout) bool {
-	return isReopened(st, r) && slices.ContainsFunc(st.PoolDroplets(r.Pool), func(d *inventory.Droplet) bool {
+	return IsReopened(st, r) && slices.ContainsFunc(st.PoolDroplets(r.Pool), func(d *inventory.Droplet) bool {
 		return d.Phase == inventory.Serving && d.RestoredBy == r.Generation && !IsNew(st, r, d)
 	})
 }

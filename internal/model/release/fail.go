@@ -40,7 +40,7 @@ func (m *machine) isRolledBackFor(reason Reason) bool {
 	switch {
 	case reason == CommandFailed, servesUnfinishedFix(m.State, m.Pool), CarriesAccessChange(m.State, m.Pool), m.correctsFirstRelease():
 		return false
-	case reason.IsOfGuard(), m.Rollout.Phase == inventory.RolloutCanary:
+	case reason.IsOfGuard(), m.Rollout.Phase == inventory.RolloutCanary, IsReopened(m.State, m.Rollout):
 		return true
 	case reason == Crashed:
 		return m.policy.Canary != nil && m.Fallback != nil

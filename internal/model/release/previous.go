@@ -131,7 +131,7 @@ func (s start) isStillOnFirstBoot() bool {
 // hasLostComparison reports whether the release that ends was rejected after its rollout had been reopened.
 func (s start) hasLostComparison() bool {
 	isRejected := s.intent.Kind == Revert || StateOf(s.st, s.current) == Failed
-	return isRejected && isReopened(s.st, s.last)
+	return isRejected && IsReopened(s.st, s.last)
 }
 
 // completionOf returns when the generation that ends completed, or zero if it is nothing to roll back to.

@@ -47,6 +47,13 @@ func (s *Service) withRequestWatch(pool, title string, inner operation) operatio
 			return m, next, err
 		}
 
+		if release.IsReopened(st, st.Rollouts.Get(pool)) { // the kept droplets would now hide the failures
+			const message = "most requests to its release have failed, so its kept droplets restart"
+			collapse := &inventory.GuardResult{Verdict: inventory.VerdictFailed, Basis: inventory.BasisClients, Message: message}
+			m.Evidence = []*pb.Evidence{view.GuardEvidence(pool, collapse)}
+			return m, next, nil
+		}
+
 		watching := inProgress(api.PoolName(pool), title)
 		start = cmp.Or(start, now)
 		result := s.Views.JudgeBackend(st, st.Pools.Get(pool), start, now)

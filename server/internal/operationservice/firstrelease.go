@@ -2,6 +2,7 @@ package operationservice
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/doproxy/doproxy/api"
@@ -68,6 +69,12 @@ func describeFirstWait(p *inventory.Pool, start, now time.Time) (*pb.Operation, 
 func describeFirstResult(m *pb.Operation, st *inventory.State, p *inventory.Pool) {
 	guard := release.FirstResult(st, p)
 	if guard == nil {
+		return
+	}
+	hasPassedSince := slices.ContainsFunc(m.GetEvidence(), func(e *pb.Evidence) bool {
+		return e.GetPool() == p.Name && e.GetVerdict() == string(inventory.VerdictPassed)
+	})
+	if hasPassedSince && guard.Basis == inventory.BasisProbes { // a route move has sent the same probe
 		return
 	}
 	if len(m.GetEvidence()) == 0 || guard.Verdict != inventory.VerdictPassed { // otherwise that of a route move stays
