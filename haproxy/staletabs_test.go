@@ -55,7 +55,7 @@ func (r *tabRig) fetch(tab *http.Client, path, mode, site string) {
 	}
 	request := must(http.NewRequest(method, "http://"+r.front+path, nil))
 	request.Header = http.Header{"Sec-Fetch-Mode": {mode}, "Sec-Fetch-Site": {site}}
-	response := must(tab.Do(request))
+	response := must(tab.Do(request)) //nolint:bodyclose // It is closed below, which the linter misses behind must.
 	response.Body.Close()
 	if response.StatusCode == http.StatusInternalServerError {
 		r.failures++

@@ -32,7 +32,7 @@ func (h *HAProxy) followTab(s *server, r *http.Request, response *http.Response)
 		return
 	}
 
-	served := http.Cookie{
+	served := http.Cookie{ //nolint:gosec // It models the header of the template, and reaches no browser.
 		Name: backend.AffinityCookie() + "_page", Value: strconv.FormatInt(s.generation, 10), Path: "/", MaxAge: int(tabTime.Seconds()),
 	}
 	page, _ := r.Cookie(served.Name)

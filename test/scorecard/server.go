@@ -60,7 +60,8 @@ func (s *Servers) Start(d dosim.DropletView) http.Handler {
 	random := rand.New(rand.NewPCG(s.run.Seed, stream.Sum64()))
 	return &server{
 		all: s, app: app, droplet: d.Name, build: strconv.FormatBool(isNew(d)), started: time.Now(),
-		threads: make(chan struct{}, app.Threads), random: random, isFlawed: app.Flaws.start(random), matches: map[*Rule]int{}, used: map[allowance]int{},
+		threads: make(chan struct{}, app.Threads), random: random, isFlawed: app.Flaws.start(random),
+		matches: map[*Rule]int{}, used: map[allowance]int{},
 	}
 }
 

@@ -49,8 +49,8 @@ func (before slowServers) after(r *stats.Reading, timeouts map[string]time.Durat
 }
 
 // mayBeWorking reports whether a server's checks time out, but it is not yet taken for hung.
-func (all slowServers) mayBeWorking(key string) bool {
-	s, isSlow := all[key]
+func (before slowServers) mayBeWorking(key string) bool {
+	s, isSlow := before[key]
 	return isSlow && !s.isHung
 }
 

@@ -100,8 +100,8 @@ func (m *machine) unhealthyAfter() time.Duration {
 	return time.Duration(m.Pool.Healing.WithDefaults().UnhealthyAfter)
 }
 
-// DeadlineStart returns when the deadlines of a pool's rollout began. They are suspended while it waits for its release command, for another
-// pool of its group or for the end of an outage, and restart afterwards.
+// DeadlineStart returns when the deadlines of a pool's rollout began. They are suspended while it waits for its release command, for
+// another pool of its group or for the end of an outage, and restart afterwards.
 func DeadlineStart(st *inventory.State, p *inventory.Pool, r *inventory.Rollout) (since time.Time, isWaiting bool) {
 	released, isReleasing := p.ReleaseProgressed()
 	since = timing.Later(r.Since, released)
