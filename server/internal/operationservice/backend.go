@@ -49,7 +49,7 @@ func (s *Service) withRequestWatch(pool, title string, inner operation) operatio
 
 		if release.IsReopened(st, st.Rollouts.Get(pool)) { // the kept droplets would now hide the failures
 			const message = "most requests to its release have failed, so its kept droplets restart"
-			collapse := &inventory.GuardResult{Verdict: inventory.VerdictFailed, Basis: inventory.BasisClients, Message: message}
+			collapse := release.RecordOf(judge.Result{Failing: judge.Down, Basis: inventory.BasisClients, Message: message})
 			m.Evidence = []*pb.Evidence{view.GuardEvidence(pool, collapse)}
 			return m, next, nil
 		}
