@@ -50,7 +50,7 @@ func TestShiftIsJudged(t *testing.T) {
 		},
 		"no clients": {Find(Plain), 0, 0, true, `unverified: it got too few requests, and only probes were judged: 0 of \d+`},
 		"as many errors before": {
-			Find("one path always gives 500"), 10, 0, true, `unverified: \d+ of \d+ requests failed`,
+			Find("one path always gives 500"), 10, 0, true, `unverified: \d+ of the last \d+ requests failed`,
 		},
 		"shared outage":          {&Situation{Shared: outage(48 * time.Second)}, 1, 0, true, `for the end of an outage`},
 		"shared outage in steps": {&Situation{Shared: outage(48 * time.Second), Flags: inSteps}, 10, 0, true, `for the end of an outage`},

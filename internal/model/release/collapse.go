@@ -24,8 +24,7 @@ func HasCollapsed(st *inventory.State, p *inventory.Pool) bool {
 	}
 	report := verdict.ReportOf(st, p.Name)
 	latest := verdict.Counts{Requests: report.LatestRequests, Failures: report.LatestFailures}
-	hasRecovered := latest.Requests > 0 && latest.Ratio() < verdict.Gross.Ratio // nodes may omit their latest requests
-	failsMost := report.IsBad(verdict.Gross) && !hasRecovered
+	failsMost := report.IsBad(verdict.Gross) && latest.Ratio() >= verdict.Gross.Ratio
 	if !failsMost || p.IsInMaintenance() || !hasGuard(p, r) {
 		return false
 	}
