@@ -43,7 +43,7 @@ func check(t *testing.T, run Run) Result {
 	if result.OpenProbes > 1 {
 		t.Errorf("a droplet had %d open probes, want at most 1", result.OpenProbes)
 	}
-	if run.FailsCheck && slices.Contains(rollouts, run.Kind) && result.Traffic.Failed > 0 {
+	if run.FailsCheck && slices.Contains(comparedReleases, run.Kind) && result.Traffic.Failed > 0 {
 		t.Errorf("%d requests failed on a release that never passed its check, want none", result.Traffic.Failed)
 	}
 	for _, m := range run.Mistakes(result) {

@@ -37,6 +37,8 @@ var (
 	rollouts = []Kind{Deploy, Canary}
 	// starts are the changes during which the new release starts.
 	starts = []Kind{Deploy, Canary, RouteMove, FirstRelease}
+	// comparedReleases replace a release with another one of the same application.
+	comparedReleases = []Kind{Deploy, Canary, Shift}
 	// replacements move clients from an old release to a new one.
 	replacements = []Kind{Deploy, Canary, Shift, RouteMove}
 	// releases give clients a new release.
@@ -61,7 +63,7 @@ type Situation struct {
 	IsBad bool
 	// BreaksOnlyHome means that the change is good, although the page of the default check fails. The totals list such rows apart.
 	BreaksOnlyHome bool
-	// FailsCheck means that the new release fails its check from the start, so that no client may reach it in a rollout.
+	// FailsCheck means that the new release fails its check from the start, so that no client may reach it in a rollout or shift.
 	FailsCheck bool
 	// HasQueueOutage means that the workers cannot work for minutes, which must page although no request fails.
 	HasQueueOutage bool

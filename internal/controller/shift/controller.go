@@ -86,6 +86,10 @@ func (c *controller) planStep(plan *control.Plan, v control.View, p *inventory.P
 		plan.Groups = append(plan.Groups, c.fail(v.State, p, outcome{failure: o.String()}))
 		return
 	}
+	if awaitsCheck(p.Shift) {
+		c.planCheck(plan, v, p, h)
+		return
+	}
 
 	result := c.judgeStep(plan, v, p, h)
 	switch o := h.outcomeOf(v.State, p, result, v.Now); {

@@ -83,6 +83,10 @@ func countsOf(b inventory.ShiftBaseline) verdict.Counts {
 	return verdict.Counts{Requests: b.Requests, Failures: b.Failures}
 }
 
+func namesOf(s *inventory.Shift) judge.Names {
+	return judge.Names{New: "in pool " + s.Candidate, Old: "in " + strings.Join(othersIn(s.Previous, s), " and ")}
+}
+
 // rules returns the limits of a step. They have no minimum time, because the step itself lasts for canary.duration.
 func (h *history) rules(target *inventory.Pool, s *inventory.Shift) judge.Rules {
 	rules := judge.Rules{
@@ -90,7 +94,7 @@ func (h *history) rules(target *inventory.Pool, s *inventory.Shift) judge.Rules 
 		MaxErrorRate:   maxErrorRate,
 		IsLimitBinding: true,
 		HasChecks:      len(target.RolloutChecks()) > 0,
-		Names:          judge.Names{New: "in pool " + s.Candidate, Old: "in " + strings.Join(othersIn(s.Previous, s), " and ")},
+		Names:          namesOf(s),
 		HangTime:       release.TimeToFindHangs(target),
 	}
 	if !takesAll(s) {

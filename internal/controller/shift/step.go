@@ -34,7 +34,7 @@ func (h *history) outcomeOf(st *inventory.State, p *inventory.Pool, result judge
 		return h.awaitAnalysis(s, result, now)
 	case result.Verdict == judge.Pending:
 		return waitFor(inventory.WaitEvidence, result.Message, result.Until)
-	case result.Failing == judge.Down && result.Basis != inventory.BasisProbes: // a guessed page may be unused
+	case result.Failing == judge.Down && result.Basis != inventory.BasisProbes: // the judge has found the previous pools no better
 		return failDown(s, result)
 	}
 	return outcome{}
@@ -85,7 +85,7 @@ func describeFailure(st *inventory.State, p *inventory.Pool, result judge.Result
 	if result.Basis == inventory.BasisClients && addsAccessRules(st, p) {
 		return result.Message + "; failures include the requests that its backend.access denied"
 	}
-	return result.Message
+	return release.DescribeRejection(result)
 }
 
 // recordOf returns what is stored about a step that has passed. A guessed probe alone does not verify a shift.

@@ -23,6 +23,14 @@ const (
 // DeclareCheck is the fix for a good change that fails the default check.
 const DeclareCheck = "if clients do not need that page, name one that must work: `rollout: {checks: [{path: /PATH}]}`"
 
+// DescribeRejection returns the message of a bad result, with DeclareCheck if the default check has decided it.
+func DescribeRejection(r judge.Result) string {
+	if r.Basis == inventory.BasisProbes {
+		return r.Message + "; " + DeclareCheck
+	}
+	return r.Message
+}
+
 // TimeToFindHangs returns how long a pool's hanging requests can take to become enough failures for a verdict.
 func TimeToFindHangs(p *inventory.Pool) time.Duration {
 	return max(minHangTime, time.Duration(p.Backend.Timeout)+timeToCountTimeouts)
@@ -110,7 +118,8 @@ func (w *Watch) decisionOf(r judge.Result) Decision {
 	d := Decision{Message: r.Message, AreOldBroken: r.IsOldBroken, AreNewWorse: r.Failing == judge.Worse || r.Failing == judge.Down}
 	switch r.Verdict {
 	case judge.Bad:
-		return Decision{Verdict: Bad, Reason: reason, Message: r.Message + w.hint(r.Basis), Log: w.log}
+		r.Message += w.hint(r.Basis)
+		return Decision{Verdict: Bad, Reason: reason, Message: DescribeRejection(r), Log: w.log}
 	case judge.Outage:
 		return Decision{Verdict: Outage, Reason: reason, Message: "the old droplets fail too: " + r.Message, Log: w.log}
 	case judge.Pending:
@@ -129,9 +138,6 @@ func (w *Watch) decisionOf(r judge.Result) Decision {
 func (w *Watch) hint(basis inventory.Basis) string {
 	if basis == inventory.BasisChecks && w.probes.Before.Failures > 0 && !w.probes.PassedBefore() {
 		return "; the old droplets fail a check too, so correct rollout.checks if it is wrong"
-	}
-	if basis == inventory.BasisProbes {
-		return w.startupHint() + "; " + DeclareCheck
 	}
 	return w.startupHint()
 }

@@ -63,8 +63,7 @@ func (s *Service) ShiftTraffic(ctx context.Context, req *pb.ShiftTrafficRequest)
 			if next.Shift.Started = time.Now().UTC(); p.Shift != nil && !next.Shift.Started.After(p.Shift.Started) {
 				next.Shift.Started = p.Shift.Started.Add(time.Millisecond)
 			}
-			d.Event = &inventory.Event{Type: condition.TrafficShifted, Pool: p.Name,
-				Message: fmt.Sprintf("traffic goes to %s, by request", next.Shift.Weights)}
+			d.Event = beginShift(p, next.Shift)
 		}
 		s.Store.PutPool(&d.Txn, p, &next)
 		shift := cmp.Or(next.Shift, new(inventory.Shift))
@@ -73,6 +72,17 @@ func (s *Service) ShiftTraffic(ctx context.Context, req *pb.ShiftTrafficRequest)
 		return d, nil
 	})
 	return out.Result, err
+}
+
+// beginShift returns the event of a pool's new shift. If the candidate has no clients, it sets the shift's weights to the present ones,
+// which the leader replaces once the candidate has passed its check.
+func beginShift(p *inventory.Pool, next *inventory.Shift) *inventory.Event {
+	message := fmt.Sprintf("traffic goes to %s, by request", next.Weights)
+	if current := p.SplitWeights(); next.IsActive() && current[next.Candidate] == 0 {
+		message = fmt.Sprintf("traffic goes to %s once pool %s has passed its check", next.Weights, next.Candidate)
+		next.Weights = current
+	}
+	return &inventory.Event{Type: condition.TrafficShifted, Pool: p.Name, Message: message}
 }
 
 // baselineOf returns what clients got before the shift that a request begins. The statistics are of whole pools, so they say nothing about
