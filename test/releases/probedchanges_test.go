@@ -238,3 +238,14 @@ func TestBackendChangeOfAPoolThatIsDownIsNotUndone(t *testing.T) {
 		s.wantEvent(condition.BackendConfirmed, "it is unverified")
 	})
 }
+
+func TestMaintenanceDoesNotEndTheBlockOfARoute(t *testing.T) {
+	run(t, shop("min: 1"), func(s site) {
+		s.script("next", "v2", failsAll)
+		s.expect(4, s.moveToNext(), "stay with pool shop")
+
+		s.expect(0, "maintenance on next")
+		time.Sleep(time.Minute)
+		s.wantOrdersAt("shop")
+	})
+}

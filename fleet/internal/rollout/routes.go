@@ -74,7 +74,7 @@ func holdOfRoutes(p *draft.Pool, evidence *Evidence, keepers []string) *routeHol
 	canKeep := slices.ContainsFunc(keepers, func(pool string) bool { return len(serving.ServersOfRoutes(s, s.Pools.Get(pool))) > 0 })
 	servers := serving.ServersOfRoutes(s, p.Record())
 	servesAlone := !canKeep && len(servers) > 0
-	if p.Record().AcceptsRequestsEmpty() || servesAlone {
+	if servesAlone {
 		return nil
 	}
 
@@ -83,6 +83,9 @@ func holdOfRoutes(p *draft.Pool, evidence *Evidence, keepers []string) *routeHol
 	if m != nil && m.isBlocked() && slices.ContainsFunc(serving.Receivers(p.Record()), isUp) {
 		why := "it passes its health check, but " + m.result.Message
 		return &routeHold{key: "blocked routes ", condition: condition.RouteBlocked, why: why, fix: fixOfBlock(m.taker)}
+	}
+	if p.Record().AcceptsRequestsEmpty() {
+		return nil
 	}
 	if why, fix := reasonToKeepRoutes(p, servers); why != "" {
 		held := pendingHold(why)
