@@ -58,6 +58,17 @@ func TestRestoreOfANewPoolThatFailsItsClients(t *testing.T) {
 	}
 }
 
+func TestRestoreOfANewPoolWithoutAContainer(t *testing.T) {
+	const pool = "- {name: shop, min: 1, backend: {hosts: [shop.test], health_path: /health, port: 8080}, " +
+		"template: {region: nyc3, size: s-1vcpu-1gb, image: debian-13-x64, user_data: 'run shop'}}\n"
+	for exit, b := range map[int]dosim.Behaviour{0: works, 4: failsAll} {
+		runEmpty(t, 1, works, func(s site) {
+			s.check(s.Cloud.SetBehaviour(s.Context(), dosim.Selector{UserData: "run shop"}, b))
+			s.expect(exit, s.restoring(pool))
+		})
+	}
+}
+
 func TestRepeatedRestoreSeesThatAnIdlePoolIsRepaired(t *testing.T) {
 	runEmpty(t, 1, failsAll, func(s site) {
 		restore := s.restoring(withoutMigration(shop("min: 1")))

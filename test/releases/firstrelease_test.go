@@ -191,12 +191,11 @@ func TestRestoreJudgesAFirstRelease(t *testing.T) {
 	})
 }
 
-// A pool without a container is restored without from_backup, so it is stored with a first release.
-func TestRestoreAwaitsNoFirstReleaseOfAPlainPool(t *testing.T) {
+func TestRestoreJudgesTheFirstReleaseOfAPlainPool(t *testing.T) {
 	const pool = "- {name: site, min: 1, backend: {hosts: [site.test], port: 8080}, rollout: {checks: [{path: /, status: '418'}]}, " +
 		"template: {region: nyc3, size: s-1vcpu-1gb, image: debian-12-x64}}\n"
 	runEmpty(t, 1, works, func(s site) {
-		s.wantAgreement(0, "restore --yes -f "+s.file("pools:\n"+pool), complete)
+		s.expectFailing(s.restoring(pool), "fails a declared check")
 		s.expect(4, s.applying(pool), "fails a declared check")
 	})
 }

@@ -1,8 +1,6 @@
 package applycmd
 
 import (
-	"slices"
-
 	"github.com/spf13/cobra"
 
 	"github.com/doproxy/doproxy/internal/cli/clierr"
@@ -10,7 +8,6 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/progress"
 	"github.com/doproxy/doproxy/internal/cli/session"
-	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
 // restoreOptions are the flags of restore.
@@ -104,10 +101,10 @@ func newFileRestore(s *session.Session, opts *restoreOptions) (*fileRestore, err
 		return nil, err
 	}
 
-	for _, req := range f.reqs { // these fields are set only where they are needed
+	for _, req := range f.reqs {
 		p := req.GetPool()
 		req.DeleteDnsRecords = p == nil && len(opts.origin.withdrawn) > 0
-		req.FromBackup = p.GetTemplate().GetContainer() != nil || len(p.GetBackend().GetSplit()) > 0
+		req.FromBackup = p != nil
 		req.RestoredMaintenance = doc.Maintenance[p.GetName()]
 	}
 	return &fileRestore{fileChange: f, recoveryData: doc.RecoveryData}, nil
@@ -129,7 +126,9 @@ func (r *fileRestore) restore(previewed applyResult, hasNewSecrets bool) (applyR
 		etags = nil // they depend on the cluster's hash key, which was restored
 	}
 	r.opts.origin.takeOver.deferSettings(r.reqs)
-	r.requestSteps()
+	if r.opts.origin.takeOver != nil { // it judges the pools itself
+		r.awaitServingOnly()
+	}
 
 	done, err := r.send(etags)
 	if err == nil {
@@ -154,15 +153,6 @@ func (r *fileRestore) awaitUnchanged(previewed applyResult) (applyResult, error)
 		return done, err
 	}
 	return done, r.await(done)
-}
-
-// requestSteps asks the agent for the steps of a restore where from_backup does not.
-func (r *fileRestore) requestSteps() {
-	isUnmarked := func(req *doproxyv1.ApplyRequest) bool { return req.GetPool() != nil && !req.GetFromBackup() }
-	isTakeOver := r.opts.origin.takeOver != nil // it judges the pools itself
-	if isTakeOver || slices.ContainsFunc(r.reqs, isUnmarked) {
-		r.awaitServingOnly()
-	}
 }
 
 // awaitServingOnly asks for steps without the verdicts that an apply gets.
