@@ -89,6 +89,8 @@ func (s *site) serveClients() (rate inventory.ErrorRate) {
 		totals[generation] = s.addResponses(totals[generation], in, each, failed)
 		rate.Requests += float64(each) / siteTick.Seconds()
 		rate.AppErrors += float64(failed) / siteTick.Seconds()
+		rate.LatestRequests += each
+		rate.LatestFailures += failed
 	}
 
 	if isCompared := release.IsWatched(s.st, s.pool("web")) || release.AwaitsCanary(s.rollout("web")); !isCompared {

@@ -142,6 +142,10 @@ func (s *site) checkCompletion() {
 	if s.trigger("web") == inventory.TriggerRevert || s.unguarded[name] {
 		return
 	}
+	// A rollout that a collapse has reopened keeps its first verdict, which this rule has checked.
+	if g := s.st.Generation("web", s.rollout("web").Generation); g.Completed.After(g.Created) {
+		return
+	}
 	hasGoneDown := s.workedAtBegin && s.downFor > actionTime
 	if hasGoneDown && !release.EndedInOutage(s.rollout("web")) {
 		s.violatef(8, "%s completes with %+v, and the site has been down for %s", name, s.rollout("web").Guard, s.downFor)

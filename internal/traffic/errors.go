@@ -80,7 +80,8 @@ func (c *Collector) errorRates(state *inventory.State, now time.Time) map[string
 		rate.LatestRequests, rate.LatestFailures = latest.Requests, latest.Failures
 		w.failedAt = w.lastFailure(state, pool, verdict.Report(rate), now)
 		c.outcomes.pools[pool], rate.IsUnconfirmed = w, !w.failedAt.IsZero()
-		if !hasOutage[pool] && !rate.IsUnconfirmed {
+		failsMost := verdict.Report(rate).IsBad(verdict.Gross) // without a pager, no incident shows that outage
+		if !hasOutage[pool] && !rate.IsUnconfirmed && !failsMost {
 			if !isElevated(rate) && !elsewhere[pool] && !w.isContested(state, pool, now) {
 				continue
 			}

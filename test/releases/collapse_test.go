@@ -89,15 +89,23 @@ func TestCollapseAfterCompletionReturnsToKeptDroplets(t *testing.T) {
 }
 
 func TestCrashesAfterCompletionReturnToKeptDroplets(t *testing.T) {
-	run(t, shop("min: 2"), func(s site) {
-		defer s.startVisitors(5)()
-		s.completeThenScript(works, crashes)
+	for name, broken := range map[string]dosim.Behaviour{"exits": crashes, "stops listening": {NoApp: true}, "is unhealthy": {Unhealthy: true}} {
+		for _, delay := range []time.Duration{0, time.Second, 2 * time.Second, 3 * time.Second} { // against the nodes' traffic periods
+			t.Run(name+" after "+delay.String(), func(t *testing.T) {
+				run(t, shop("min: 2"), func(s site) {
+					defer s.startVisitors(5)()
+					s.expect(0, "deploy shop shop:v2")
+					time.Sleep(20*time.Second + delay)
+					s.script("shop", "v2", broken)
 
-		s.wantServingSoon("v1", "v1")
-		s.wantGoodResponses()
-		time.Sleep(untilFinal)
-		s.expect(0, "rollout history shop", "revert")
-	})
+					s.wantServingSoon("v1", "v1")
+					s.wantGoodResponses()
+					time.Sleep(untilFinal)
+					s.expect(0, "rollout history shop", "revert")
+				})
+			})
+		}
+	}
 }
 
 func TestKeptDropletsThatAreNoBetterStopAgain(t *testing.T) {
@@ -123,6 +131,16 @@ func TestKeptDropletsThatAreNoBetterStopAgain(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestWaitForAReopenedRolloutFailsWhileThePoolDoes(t *testing.T) {
+	run(t, shop("min: 2"), func(s site) {
+		defer s.startVisitors(5)()
+		s.completeThenScript(failsAll, failsAll)
+		s.wantServingSoon("v1", "v1", "v2", "v2")
+
+		s.expectFailing("rollout status shop --follow", "is failing")
+	})
 }
 
 func TestOutageThatEndsAsKeptDropletsRestartUndoesNothing(t *testing.T) {

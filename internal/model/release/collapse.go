@@ -153,7 +153,7 @@ func (m *machine) judgeReopened() Decision {
 	}
 
 	// One that begins to serve in this plan is still awaited, because the watch has yet to see it.
-	d, isFound := m.findWayBack(func(d Droplet) bool { return m.canRestart(d) || m.wasRestarted(d) && d.Presence == Staying })
+	d, isFound := m.findWayBack(func(d Droplet) bool { return m.canRestart(d) || (m.wasRestarted(d) && d.Presence == Staying) })
 	if !isFound {
 		return Decision{}
 	}

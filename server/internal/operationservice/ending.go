@@ -30,10 +30,18 @@ func withEnding(step change.Step, inner operation) operation {
 	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
 		m, next, err := inner(st, now)
 		if err != nil || m.GetState() != pb.Operation_STATE_SUCCEEDED {
-			e.wasFollowed = true
+			e.follow(st)
 			return m, next, err
 		}
 		return e.conclude(m, st, now)
+	}
+}
+
+// follow records that the work is in progress. A rollout that a collapse has reopened ends with its first verdict, so the reports decide.
+func (e *ending) follow(st *inventory.State) {
+	e.wasFollowed = true
+	if release.IsReopened(st, st.Rollouts.Get(e.step.Pool)) && e.step.Before == nil {
+		e.step.Before = change.UnknownBaseline()
 	}
 }
 
