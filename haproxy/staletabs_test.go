@@ -99,28 +99,31 @@ func TestFailuresOfStaleTabsAreNoEvidence(t *testing.T) {
 			}
 
 			useTabs("cors")
-			r.expectJudged(1) // no page had been loaded before the first one
+			r.expectJudged(0)
 
 			r.cfg.Backends[0].Servers = r.cfg.Backends[0].Servers[1:]
 			r.apply()
 			useTabs("cors")
 			useTabs("navigate")
-			r.expectJudged(1)
+			r.expectJudged(0)
 		})
 	}
 }
 
 func TestOtherFailuresOfBrowsersAreEvidence(t *testing.T) {
 	t.Parallel()
-	const tabs = 5
+	const (
+		tabs           = 8
+		firstAllowance = 5
+	)
 	for name, test := range map[string]struct {
 		use  func(r *tabRig, tab *http.Client)
 		want int64
 	}{
-		"a pool without pages":    {func(r *tabRig, tab *http.Client) { r.act(tab) }, tabs},
+		"a pool without pages":    {func(r *tabRig, tab *http.Client) { r.act(tab) }, tabs - firstAllowance},
 		"a page of this release":  {func(r *tabRig, tab *http.Client) { r.reopen(tab); r.reopen(tab); r.act(tab) }, tabs},
-		"a failure after reload":  {func(r *tabRig, tab *http.Client) { r.act(tab); r.reopen(tab); r.act(tab) }, tabs + 1},
-		"clients without cookies": {func(r *tabRig, tab *http.Client) { tab.Jar = nil; r.reopen(tab); r.act(tab) }, tabs},
+		"a failure after reload":  {func(r *tabRig, tab *http.Client) { r.act(tab); r.reopen(tab); r.act(tab) }, tabs},
+		"clients without cookies": {func(r *tabRig, tab *http.Client) { tab.Jar = nil; r.reopen(tab); r.act(tab) }, tabs - firstAllowance},
 		"another site's script": {func(r *tabRig, tab *http.Client) {
 			r.reopen(tab)
 			r.reopen(tab)

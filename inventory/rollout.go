@@ -317,6 +317,8 @@ type GenerationSample struct {
 	Redundant int64 `json:"redundant,omitempty"`
 	// Neutral are the responses that are neither a success nor a failure: 4xx, and logged ones of the health path. Older nodes omit them.
 	Neutral int64 `json:"neutral,omitempty"`
+	// Stale are the Neutral responses that are the errors of another release's open tabs.
+	Stale int64 `json:"stale,omitempty"`
 	// ResponseTimes are of responses below 500; older nodes include the others. When HAProxy is busy they are of a share of them.
 	ResponseTimes ResponseTimes `json:"response_times,omitempty"`
 	// FailingPaths are those of the logged failures. Older nodes omit them.

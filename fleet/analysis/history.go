@@ -126,6 +126,7 @@ func combine(a, b inventory.GenerationSample, sign int64) inventory.GenerationSa
 		Abandoned:      a.Abandoned + sign*b.Abandoned,
 		Redundant:      a.Redundant + sign*b.Redundant,
 		Neutral:        a.Neutral + sign*b.Neutral,
+		Stale:          a.Stale + sign*b.Stale,
 		ResponseTimes:  times,
 	}
 }

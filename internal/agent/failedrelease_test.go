@@ -309,8 +309,11 @@ func TestReleaseOnPoolAtZeroHasCanary(t *testing.T) {
 		image   string
 		verdict inventory.Verdict
 	}{
-		"it passes":                  {func(releaseRig) {}, nextImage, inventory.VerdictPassed},
-		"it fails its check":         {func(c releaseRig) { c.behave(nextImage, dosim.Behaviour{ErrorRate: 1}) }, formerImage, ""},
+		"it passes":          {func(releaseRig) {}, nextImage, inventory.VerdictPassed},
+		"it fails its check": {func(c releaseRig) { c.behave(nextImage, dosim.Behaviour{ErrorRate: 1}) }, formerImage, ""},
+		"it returns errors": {
+			func(c releaseRig) { c.behave(nextImage, dosim.Behaviour{ErrorRate: 0.4}) }, formerImage, inventory.VerdictFailed,
+		},
 		"the old template is broken": {func(c releaseRig) { c.behave(formerImage, dosim.Behaviour{NoApp: true}) }, nextImage, ""},
 		"the old image is deleted":   {func(c releaseRig) { c.check(c.Cloud.Retire(c.Context(), formerImage)) }, nextImage, ""},
 	} {

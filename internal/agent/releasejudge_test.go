@@ -45,14 +45,15 @@ func (c guardRig) wantWithout(out, text string) {
 //test:tier full (slow)
 func TestBadReplacementForAgeStopsFurtherOnes(t *testing.T) {
 	for name, test := range map[string]struct {
-		image   dosim.Behaviour
-		every   time.Duration
-		created int64
+		image    dosim.Behaviour
+		every    time.Duration
+		created  int64
+		evidence string
 	}{
-		"it fails requests":            {failsAll, fiveHertz, 4},
-		"it fails some requests":       {dosim.Behaviour{ErrorRate: 0.4}, fiveHertz, 4},
-		"it fails probes":              {failsAll, 0, 4},
-		"it fails only clients' paths": {dosim.Behaviour{ErrorRate: 1, HealthPath: "/"}, fiveHertz, 4},
+		"it fails its check, with clients": {failsAll, fiveHertz, 4, "probes"},
+		"it fails some requests":           {dosim.Behaviour{ErrorRate: 0.4}, fiveHertz, 4, "requests"},
+		"it fails its check":               {failsAll, 0, 4, "probes"},
+		"it fails only clients' paths":     {dosim.Behaviour{ErrorRate: 1, HealthPath: "/"}, fiveHertz, 4, "requests"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			keys := hourlyAge
@@ -70,7 +71,7 @@ func TestBadReplacementForAgeStopsFurtherOnes(t *testing.T) {
 				replaceLeader(c.Cluster)
 				time.Sleep(10 * time.Minute)
 				c.wantCreated("shop", test.created)
-				c.expect(0, "status", "replacements are stopped", "failed on the new droplets")
+				c.expect(0, "status", "replacements are stopped", test.evidence+" failed on the new droplets")
 
 				c.expect(0, "resume shop")
 				c.awaitOldDrained()

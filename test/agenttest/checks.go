@@ -67,7 +67,8 @@ func (h *HAProxy) nextCheck(key string, s *server) (rules checkRules, isPresent 
 
 // recordRealisticCheck records the outcome of a check. A server's first check decides alone. HAProxy.mu is held.
 func (s *server) recordRealisticCheck(err error, rules checkRules) {
-	if s.health.IsRateLimited = rules.target.isRateLimited(err); s.health.IsRateLimited {
+	s.health.IsRateLimited = rules.target.isRateLimited(err)
+	if s.health.IsRateLimited {
 		err = nil
 	}
 	hasPassed := err == nil

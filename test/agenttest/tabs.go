@@ -9,6 +9,9 @@ import (
 // tabTime is how long after a deploy the template expects stale tabs, and how long its cookie lasts.
 const tabTime = 15 * time.Minute
 
+// firstAllowance is how many stale errors the template excuses before a page has been loaded.
+const firstAllowance = 5
+
 // tabs has the template's variables for one pool. It is guarded by HAProxy.mu.
 type tabs struct {
 	deployed time.Time
@@ -22,12 +25,13 @@ func (h *HAProxy) followTab(s *server, r *http.Request, response *http.Response)
 		return
 	}
 	if backend.IsDeploying() {
-		if h.tabs[s.pool] == nil {
-			h.tabs[s.pool] = new(tabs)
+		if t := h.tabs[s.pool]; t == nil || time.Since(t.deployed) >= tabTime {
+			h.tabs[s.pool] = &tabs{allowed: firstAllowance}
 		}
 		h.tabs[s.pool].deployed = time.Now()
 	}
-	t, mode := h.tabs[s.pool], r.Header.Get("Sec-Fetch-Mode")
+	t := h.tabs[s.pool]
+	mode := r.Header.Get("Sec-Fetch-Mode")
 	if t == nil || mode == "" || time.Since(t.deployed) >= tabTime {
 		return
 	}

@@ -111,3 +111,10 @@ func TestIntentionalErrorsDoNotMakeAnEqualReleaseARepair(t *testing.T) {
 		}
 	}
 }
+
+func TestClientErrorsBehindAMissingHomePageVerifyNothing(t *testing.T) {
+	situation := *scorecard.Find("API gives 500, home page is 404")
+	situation.New = scorecard.App{Rules: []scorecard.Rule{{Path: "/", Status: 404}, {Path: "/api", Status: 400}}}
+	run := scorecard.Run{Situation: &situation, Kind: scorecard.Deploy, Rate: 1, Seed: 1}
+	simulate(t, run, 4, "unverified", "got a response below 400")
+}

@@ -29,6 +29,7 @@ func badReleases() []*Situation {
 			Name: "linked web pool gives 500", Kinds: onlyDeploy, NewLinked: both(Rule{Status: 500}),
 			OtherPools: "- {name: linked, min: 1, backend: {hosts: [api.test], health_path: /health}, template: {container: {from: shop}}}\n",
 		},
+		brokenAction(),
 		{Name: "all hang", Kinds: releases, New: with(Rule{Takes: forever})},
 		{Name: "API hangs", Kinds: releases, Mix: mostlyAPI, New: with(Rule{Path: "/api", Takes: forever})},
 		{

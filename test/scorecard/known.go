@@ -102,6 +102,11 @@ var knownKept = []KnownMistake{
 		Reason: "A first release passes within seconds if its first probes and clients succeed.",
 	},
 	{
+		Mistake: Kept, Situations: []string{"action of open tabs gives 500"}, Rates: []float64{1},
+		Max:    1,
+		Reason: "A tab's first error is excused, and too few tabs try again before the verdict.",
+	},
+	{
 		Mistake: Kept, Situations: clientErrors, Kinds: []Kind{RouteMove, FirstRelease},
 		Max:    16,
 		Reason: "A 4xx response is no failure where no earlier release can be compared.",

@@ -19,6 +19,14 @@ func openTabs() *Situation {
 	return &Situation{Name: "open tabs of the old release", Kinds: onlyDeploy, Rates: []float64{0, 1}, Tabs: 40}
 }
 
+// brokenAction is a bad release whose errors look like those of stale tabs.
+func brokenAction() *Situation {
+	s := openTabs()
+	s.Name = "action of open tabs gives 500"
+	s.New = with(Rule{Path: "/action", Status: 500})
+	return s
+}
+
 // tab is a browser tab that stays open on one page, and reloads it after an action has failed.
 type tab struct {
 	clients *Clients

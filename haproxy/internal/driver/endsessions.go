@@ -28,7 +28,7 @@ func isUnresponsive(row *runtime.Row, slow slowServers, hasHealthy bool) bool {
 		return false
 	}
 	isUnreachable := row.Check == "L4TOUT" || row.Check == "L4CON" && !row.IsRefused
-	return isUnreachable || slow[row.Key].isHung && hasHealthy
+	return isUnreachable || (slow[row.Key].isHung && hasHealthy)
 }
 
 // cutScope says which sessions of a server end.

@@ -73,6 +73,7 @@ func (g *generationTotals) update(
 			sum.Unfinished += now.unfinished() - s.counted.unfinished()
 			sum.Abandoned += now.abandoned - s.counted.abandoned
 			sum.Neutral += now.neutral() - s.counted.neutral()
+			sum.Stale += now.StaleErrors - s.counted.StaleErrors
 			sum.Redundant += now.redundant() - s.counted.redundant()
 		}
 		if responses := times[name]; len(responses) > 0 {

@@ -45,7 +45,8 @@ func (t trial) findFailingCheck(margin float64) (comparison, bool) {
 	isConfirmed := t.Probes.IsSlow() && t.New.Open >= minFailures && t.hasMoreOpen()
 	c := probes.since(time.Time{}, t.burstLimit())
 	doesOldPass := c.old.Requests > 0 && c.old.Ratio() < FailingRatio
-	return c, (keepsHanging || isConfirmed) && (doesOldPass || probes.isLimitAbsolute)
+	hangs := keepsHanging || isConfirmed
+	return c, hangs && (doesOldPass || probes.isLimitAbsolute)
 }
 
 // findFailedProbes returns the new side's last probes, however long ago they were sent, and whether most of them failed.

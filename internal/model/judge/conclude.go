@@ -115,6 +115,10 @@ func (t trial) weighSuccesses() Result {
 		return Result{Verdict: Verified, Basis: inventory.BasisChecks, Message: message + describeBeside(clients)}
 	case t.areClientsServed():
 		return Result{Verdict: Verified, Basis: inventory.BasisClients, Message: t.describeRecent()}
+	case t.Probes.ClientError != nil && t.isOnlyOldServing():
+		message := fmt.Sprintf("none of %d requests got a response below 400, although %d did %s, and probes get only "+
+			"a client error (%s): set rollout.checks to a path that must work", clients.Requests, t.Old.served(), t.Names.Old, t.Probes.ClientError)
+		return Result{Basis: inventory.BasisClients, Message: message}
 	case doProbesPass && t.Probes.ClientError != nil:
 		message := fmt.Sprintf("%d probes got only a client error (%s), which shows little: set rollout.checks to a path that must work",
 			probes.Requests, t.Probes.ClientError)
@@ -129,6 +133,11 @@ func (t trial) weighSuccesses() Result {
 	return Result{Message: "it got too few requests, and was not probed"}
 }
 
+// isOnlyOldServing reports whether both sides have had clients, and only those of the old side were served.
+func (t trial) isOnlyOldServing() bool {
+	return t.New.Neutral >= minRequests && t.New.served() == 0 && t.Old.served() >= minRequests
+}
+
 // describeRecent returns the counts that decide a conclusion. If no request has failed at all, it returns the whole count.
 func (t trial) describeRecent() string {
 	all := total(t.New.Clients)
@@ -136,7 +145,12 @@ func (t trial) describeRecent() string {
 	if all.Failures == 0 || all == recent {
 		return all.String() + t.describePaths()
 	}
-	return fmt.Sprintf("%d of the last %d requests failed%s", recent.Failures, recent.Requests, t.describePaths())
+
+	message := fmt.Sprintf("%d of the last %d requests failed", recent.Failures, recent.Requests)
+	if recent.Failures == 0 {
+		return message
+	}
+	return message + t.describePaths()
 }
 
 // mayStillHang reports whether the new side has far more unanswered requests than is usual, which time has not shown to be harmless.

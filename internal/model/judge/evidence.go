@@ -27,8 +27,10 @@ type Evidence struct {
 // Side is what the clients of one side have got since the change began. It is empty for a side without clients.
 type Side struct {
 	Clients verdict.Window
-	// Neutral is how many of them got a response that shows nothing: a 4xx, or one of the health path.
+	// Neutral is how many of them got a response that shows nothing: a 4xx, one of the health path, or a stale one.
 	Neutral int64
+	// Stale is how many of those are errors for a page of another release.
+	Stale int64
 	// Open requests await their response. Abandoned ones never got it, because their clients left.
 	Open, Abandoned int64
 	// FailingPaths are the paths with the most failures, if any are known.
@@ -74,7 +76,7 @@ type Rules struct {
 	MinTime time.Duration
 	// ReadyTime is how long failing probes only postpone the result, because the application may still be starting.
 	ReadyTime time.Duration
-	// FirstClientTime is how long the result waits for a client of the new side while the old side has some.
+	// FirstClientTime is how long the result waits for a client of the new side while the old side has some, or for its tabs.
 	FirstClientTime time.Duration
 	// HangTime is how long requests that hang take to become failures, and so how long a side with mostly open requests postpones
 	// the result.

@@ -28,7 +28,7 @@ func (t trial) awaitSample() (Result, bool) {
 	if t.isOldWorseForClients() || (t.isOldBroken() && !mayShareOutage) { // any wait would cost requests
 		return Result{}, false
 	}
-	for _, wait := range []func() (Result, bool){t.awaitRequests, t.awaitProbes, t.awaitResponses, t.awaitFirstClient} {
+	for _, wait := range []func() (Result, bool){t.awaitRequests, t.awaitProbes, t.awaitResponses, t.awaitFirstClient, t.awaitTabs} {
 		if result, matches := wait(); matches {
 			return result, true
 		}
@@ -154,6 +154,14 @@ func (t trial) awaitFirstClient() (Result, bool) {
 		return Result{}, false
 	}
 	return t.waitUntil(t.FirstClientTime, inventory.BasisClients, "the first client "+t.Names.New)
+}
+
+// awaitTabs waits while errors are excused as those of stale tabs. A broken action looks the same until it fails after a reload.
+func (t trial) awaitTabs() (Result, bool) {
+	if t.Role != Beside || t.New.Stale <= 1 {
+		return Result{}, false
+	}
+	return t.waitUntil(t.FirstClientTime, inventory.BasisClients, "open tabs to reload, and to try their actions again")
 }
 
 // NeedsProbes reports whether further probes of the new side could change the result.

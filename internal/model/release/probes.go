@@ -41,7 +41,8 @@ func isInMigratedGroup(st *inventory.State, p *inventory.Pool) bool {
 func (w *Watch) doOnlyOldFail() bool {
 	old := w.probes.Old.Since(time.Time{})
 	doOldFail := old.Failures >= probing.MaxBaseline && old.Failures == old.Requests
-	return w.probes.PassedBefore() && doOldFail && len(w.probes.New) > 0 && !hasJustFailed(w.probes.New)
+	doNewPass := len(w.probes.New) > 0 && !hasJustFailed(w.probes.New)
+	return w.probes.PassedBefore() && doOldFail && doNewPass
 }
 
 func isInRotation(d *inventory.Droplet) bool { return d.Phase == inventory.Serving }

@@ -55,14 +55,15 @@ func (w *Watch) Withholds(d *inventory.Droplet) bool {
 // check, and the others can do the work.
 func IsLeftUnchecked(st *inventory.State, p *inventory.Pool, d *inventory.Droplet) bool {
 	r := CurrentRollout(st, p)
+	isPausedUnproven := r.Paused != nil && r.Proven.IsZero() && !IsRollback(st, r)
 	switch {
-	case !IsInProgress(r), p.Worker, p.RolloutWithDefaults().Guard == inventory.ActionNone, r.SkipsGuard:
+	case !IsInProgress(r), p.Worker, !hasGuard(p, r):
 		return false
 	case hasServed(d), d.Adopted, hasStableTemplate(st, r, d):
 		return false
 	case r.IsStableBroken, r.Baseline.IsDown: // it may be the fix
 		return false
-	case IsNew(st, r, d) && (r.Paused == nil || !r.Proven.IsZero() || IsRollback(st, r)):
+	case IsNew(st, r, d) && !isPausedUnproven: // its watch decides
 		return false
 	}
 	return countWorking(st, p) >= max(1, min(p.Desired, st.StableDesired(p)))

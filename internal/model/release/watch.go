@@ -206,6 +206,7 @@ func (w *Watch) evidence() judge.Evidence {
 		IsProbing: !w.hasProbeResult && w.series.AwaitsNew(),
 	}
 	e.New.Neutral = w.clients.Canary.Neutral
+	e.New.Stale = w.clients.Canary.Stale
 	e.Old.Neutral = w.clients.Stable.Neutral
 	e.New.FailingPaths = w.failingPaths
 	e.New.Departures = w.clients.SubjectDepartures
