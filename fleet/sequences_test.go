@@ -154,6 +154,19 @@ func TestContinuedSequences(t *testing.T) {
 	}
 }
 
+func TestInterruptedReleaseGetsNoClientWithoutItsCheck(t *testing.T) {
+	for _, action := range []string{"redeploy", "deploy", "rollback", "pause-or-resume"} {
+		checkLine := func(line string) {
+			if strings.Contains(line, "web-") && strings.Contains(line, "(fails-requests:1) is serving") {
+				t.Errorf("%s: got %q, want no droplet of that release in service", action, line)
+			}
+		}
+		if (sequence{"slow-failing", action}).play(checkLine) == nil {
+			t.Errorf("the action %s does not apply", action)
+		}
+	}
+}
+
 // outcome describes web's state and the releases that its clients get.
 func (s *site) outcome() string {
 	var releases []string

@@ -134,24 +134,6 @@ func TestReleaseThatBreaksOnlyItsHomePageIsRejectedOnce(t *testing.T) {
 	})
 }
 
-func TestInterruptedReleaseGetsNoClientWithoutItsCheck(t *testing.T) {
-	for _, command := range []string{"deploy shop shop:v3 --no-wait", "rollback shop --no-wait", "rollout pause shop"} {
-		t.Run(command, func(t *testing.T) {
-			run(t, shop("min: 2"), func(s site) {
-				s.script("shop", "v2", failsAll)
-				s.expect(0, "deploy shop shop:v2 --no-wait")
-				s.awaitWithheld()
-				clients := s.StartClients("shop")
-				s.expect(0, command)
-				time.Sleep(time.Minute)
-				if got := clients.Stop(); got.Failed > 0 {
-					t.Errorf("%d requests failed, want none: %v", got.Failed, got.Err)
-				}
-			})
-		})
-	}
-}
-
 func TestHealthPathVerifiesNoRelease(t *testing.T) {
 	run(t, shop("min: 2"), func(s site) {
 		defer s.startPatientClients(time.Second/2, "/health")()

@@ -67,8 +67,7 @@ func (pr *poolReconciler) decideBoot(d *inventory.Droplet) bootOutcome {
 	}
 
 	isHealthy := observe.HasAddress(d) && pr.view.Nodes.IsHealthyOnQuorum(d)
-	isWithheld := pr.watch.Withholds(d) || release.IsLeftUnchecked(pr.view.State, pr.pool.Stored(), d)
-	if isHealthy && isWithheld { // it has booted, so its deadline no longer applies
+	if isHealthy && release.IsWithheld(pr.view.State, pr.pool.Stored(), pr.watch, d) { // it has booted, so its deadline no longer applies
 		return waitFor("its rollout's probe has not passed", time.Time{})
 	}
 	if isHealthy {

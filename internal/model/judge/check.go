@@ -42,11 +42,9 @@ func (t trial) findFailingCheck(margin float64) (comparison, bool) {
 	// A side that hangs fails only one probe in each timeout.
 	last := lately(t.Probes.New, probing.SlowFailures)
 	keepsHanging := t.Probes.IsSlow() && last.Failures >= probing.SlowFailures
-	isConfirmed := t.Probes.IsSlow() && t.New.Open >= minFailures && t.hasMoreOpen()
 	c := probes.since(time.Time{}, t.burstLimit())
 	doesOldPass := c.old.Requests > 0 && c.old.Ratio() < FailingRatio
-	hangs := keepsHanging || isConfirmed
-	return c, hangs && (doesOldPass || probes.isLimitAbsolute)
+	return c, keepsHanging && (doesOldPass || probes.isLimitAbsolute)
 }
 
 // findFailedProbes returns the new side's last probes, however long ago they were sent, and whether most of them failed.

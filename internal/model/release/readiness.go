@@ -42,8 +42,13 @@ func TimeToBecomeReady(p *inventory.Pool) time.Duration {
 	return min(time.Duration(p.RolloutWithDefaults().MinHealthyTime), maxPatience(p))
 }
 
-// Withholds reports whether a booting droplet must not serve yet, although it passes its health check. w may be nil.
-func (w *Watch) Withholds(d *inventory.Droplet) bool {
+// IsWithheld reports whether a booting droplet must not serve yet, although it passes its health check. w may be nil.
+func IsWithheld(st *inventory.State, p *inventory.Pool, w *Watch, d *inventory.Droplet) bool {
+	return w.withholds(d) || isLeftUnchecked(st, p, d)
+}
+
+// withholds reports whether a droplet awaits its check, or has failed it. w may be nil.
+func (w *Watch) withholds(d *inventory.Droplet) bool {
 	if w == nil {
 		return false
 	}
@@ -51,9 +56,9 @@ func (w *Watch) Withholds(d *inventory.Droplet) bool {
 	return isKnown && (s.isWaiting() || s.state == neverReady)
 }
 
-// IsLeftUnchecked reports whether a booting droplet must not serve, because its rollout was superseded or paused before it had passed its
+// isLeftUnchecked reports whether a booting droplet must not serve, because its rollout was superseded or paused before it had passed its
 // check, and the others can do the work.
-func IsLeftUnchecked(st *inventory.State, p *inventory.Pool, d *inventory.Droplet) bool {
+func isLeftUnchecked(st *inventory.State, p *inventory.Pool, d *inventory.Droplet) bool {
 	r := CurrentRollout(st, p)
 	isPausedUnproven := r.Paused != nil && r.Proven.IsZero() && !IsRollback(st, r)
 	switch {
@@ -81,7 +86,7 @@ func (w *Watch) observeStartups(st *inventory.State, p *inventory.Pool, now time
 		if !isKnown && mayWithhold && isStarting(st, r, d) {
 			w.startups[d.Name] = startup{deadline: now.Add(TimeToBecomeReady(p))}
 		}
-		if !w.Withholds(d) {
+		if !w.withholds(d) {
 			continue
 		}
 
@@ -221,7 +226,7 @@ func (w *Watch) isExcused(r probing.Result) bool {
 func (w *Watch) awaitingProbe(st *inventory.State, p *inventory.Pool) (all []*inventory.Droplet) {
 	r := CurrentRollout(st, p)
 	for _, d := range st.PoolDroplets(p.Name) {
-		if w.Withholds(d) && w.startups[d.Name].isWaiting() && isStarting(st, r, d) {
+		if w.withholds(d) && w.startups[d.Name].isWaiting() && isStarting(st, r, d) {
 			all = append(all, d)
 		}
 	}
