@@ -18,6 +18,14 @@ type tabs struct {
 	allowed  int
 }
 
+// recordDeploy notes that a pool is being deployed. A new deploy begins with firstAllowance. h.mu is held.
+func (h *HAProxy) recordDeploy(pool string) {
+	if t := h.tabs[pool]; t == nil || time.Since(t.deployed) >= tabTime {
+		h.tabs[pool] = &tabs{allowed: firstAllowance}
+	}
+	h.tabs[pool].deployed = time.Now()
+}
+
 // followTab applies the template's rules for stale tabs to a response, which it takes to be private. h.mu is held.
 func (h *HAProxy) followTab(s *server, r *http.Request, response *http.Response) {
 	backend := h.findBackend(s.pool)
@@ -25,10 +33,7 @@ func (h *HAProxy) followTab(s *server, r *http.Request, response *http.Response)
 		return
 	}
 	if backend.IsDeploying() {
-		if t := h.tabs[s.pool]; t == nil || time.Since(t.deployed) >= tabTime {
-			h.tabs[s.pool] = &tabs{allowed: firstAllowance}
-		}
-		h.tabs[s.pool].deployed = time.Now()
+		h.recordDeploy(s.pool)
 	}
 	t := h.tabs[s.pool]
 	mode := r.Header.Get("Sec-Fetch-Mode")
