@@ -46,6 +46,18 @@ func TestNoCommandSucceedsOnANewPoolThatFailsEveryPage(t *testing.T) {
 	}
 }
 
+func TestStatusNamesAnIdlePoolThatIsKnownToFail(t *testing.T) {
+	runEmpty(t, 1, failsAll, func(s site) {
+		s.expectFailing(s.applying(withoutMigration(shop("min: 1"))))
+		time.Sleep(time.Minute)
+		s.expect(0, "status", "its release was failing", "status 500")
+		s.expect(0, "events", "generation 1 is failing")
+
+		s.expect(0, "deploy shop shop:v2")
+		s.wantNone(s.status(), "its release was failing")
+	})
+}
+
 func TestRestoreOfANewPoolThatFailsItsClients(t *testing.T) {
 	for exit, b := range map[int]dosim.Behaviour{0: works, 4: failsAll} {
 		runEmpty(t, 1, b, func(s site) {

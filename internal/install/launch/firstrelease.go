@@ -58,10 +58,14 @@ func isFailingPool(err error) bool {
 // addFailing records a pool whose operation has ended with an error.
 func (w *waiter) addFailing(ctx context.Context, p *pb.Pool, err error) {
 	w.steps.Failed("release "+poolID(p), "failing")
+	logs := "logs --pool " + poolID(p)
+	if p.GetTemplate().GetContainer() != nil {
+		logs = "logs " + poolID(p) + " --app"
+	}
 	w.failing = append(w.failing, failingPool{
 		id: poolID(p), message: output.Sanitize(status.Convert(err).Message()), isCorrectable: w.canRerunCorrect(ctx, p),
 		fixes: []string{
-			fmt.Sprintf("see `%s logs %s --app`", w.commandPrefix(), poolID(p)),
+			fmt.Sprintf("see `%s %s`", w.commandPrefix(), logs),
 			w.correctionFix(ctx, p) + "; a rebuilt image needs a new tag",
 		},
 	})

@@ -167,7 +167,7 @@ var releaseTypes = []Entry{
 	{Type: RolloutUndone, Kind: Event, Tone: Caution, Meaning: "A pool is rolled back manually."},
 	{
 		Type: RolloutUnverified, Kind: Event, Tone: Caution,
-		Meaning: "A rollout completes without evidence that its requests succeed. Check the application.",
+		Meaning: "A rollout completes without evidence that its requests succeed, or while they fail. Check the application.",
 	},
 	{Type: ReleaseInherited, Kind: Event, Meaning: "A linked pool took the release of its source."},
 	{Type: ReleaseStarted, Kind: Event, Meaning: "A release command was started on the named droplet."},

@@ -114,7 +114,7 @@ func (m *machine) announceCompletion() {
 	pool := m.Pool.Name
 	number := m.Rollout.Generation
 	if guard := m.Rollout.Guard; guard != nil && guard.Verdict != inventory.VerdictPassed {
-		message := fmt.Sprintf("generation %d is unverified: %s", number, guard.Message)
+		message := describeUnproven(number, guard)
 		m.step.addEvent(condition.RolloutUnverified, pool, message, "check the application; "+UndoAdvice(m.State, m.Rollout))
 	}
 

@@ -185,7 +185,7 @@ func concludeFirst(st *inventory.State, p *inventory.Pool, result judge.Result) 
 		w.Rollout.Guard = guard
 	}
 	if guard.Verdict != inventory.VerdictPassed {
-		message := fmt.Sprintf("generation %d is unverified: %s", number, guard.Message)
+		message := describeUnproven(number, guard)
 		w.addEvent(condition.RolloutUnverified, p.Name, message, FirstReleaseFix(p.Name, guard.Basis))
 	}
 	return w

@@ -8,6 +8,7 @@ import (
 
 	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/serving"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -60,6 +61,9 @@ func OfTraffic(st *inventory.State, p *inventory.Pool, now time.Time) *inventory
 	case isRecoveryUnknown(st, p, rate):
 		return found(inventory.EventPoolRecoveryUnknown, "the last requests failed. There has been no traffic to show a recovery",
 			"send a request to the pool, or see `doproxy logs --pool "+p.Name+" --status 5xx`")
+	case !p.Worker && release.MayStillFail(st, p, verdict.Gross.Ratio, now):
+		return found(inventory.EventPoolRecoveryUnknown, "its release was failing, and no traffic has shown a recovery. "+
+			release.CurrentRollout(st, p).Guard.Message, "deploy a fix, or send requests to the pool if it has recovered")
 	}
 	return nil
 }
