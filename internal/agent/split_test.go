@@ -68,6 +68,8 @@ func TestTrafficShift(t *testing.T) {
 			expect("traffic blue --rollback", true, "blue 100%, green 0%")
 		}
 
+		// That path never fails, so only clients can show the errors.
+		apply(strings.Replace(blueGreen, "min: 0\n", "min: 0\n    rollout: {checks: [{path: /health}]}\n", 1), true, "")
 		id := int(c.State().Droplets.Get(c.Droplets("green")[0]).ID)
 		if _, err := c.Cloud.SetDroplet(c.Context(), id, dosim.DropletChange{ErrorRate: new(0.3)}); err != nil {
 			t.Error(err)

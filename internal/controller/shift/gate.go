@@ -3,6 +3,7 @@ package shift
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/doproxy/doproxy/control"
@@ -35,9 +36,14 @@ func (c *controller) planCheck(plan *control.Plan, v control.View, p *inventory.
 	}
 }
 
-// judgeCheck judges a candidate that has had only probes.
+// judgeCheck judges a candidate that has had only probes. One pass admits it, and its first step judges any further failures.
 func (h *history) judgeCheck(st *inventory.State, s *inventory.Shift, now time.Time) judge.Result {
 	results := h.probes.Results()
+	hasPassed := func(r probing.Result) bool { return r.Side == probing.New && r.IsKnown && r.Failure == nil }
+	if i := slices.IndexFunc(results, hasPassed); i >= 0 {
+		results = results[i : i+1]
+	}
+
 	isUnprobed := len(results) == 0 && len(healthyServers(st, s.Candidate).Droplets) > 0
 	isUncompared := len(results) > 0 && results[0].Failure != nil && h.probes.IsOpen(probing.Baseline)
 	evidence := judge.Evidence{
