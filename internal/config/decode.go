@@ -171,29 +171,16 @@ func (d *decoder) mapping(path string, n *yaml.Node, v reflect.Value, depth int)
 		b.begin()
 	}
 	schema.Begin(v)
-	if _, isInPool := d.pool(); !isInPool && v.Type() == poolType { // a merged mapping is only a part of its pool
+	if v.Type() == poolType {
 		d.isWorker = isWorkerPool(n)
 	}
 	d.open = append(d.open, section{path, v.Type()})
 	defer func() { d.open = d.open[:len(d.open)-1] }()
-	// What is merged comes first: the mapping's own keys prevail.
-	pairs(n, func(key, value *yaml.Node) {
-		if !isMerge(key) {
-			return
-		}
-		merged := d.plain(path, value, new(schema.Field))
-		switch {
-		case merged == nil:
-		case merged.Kind != yaml.MappingNode:
-			d.addAt(value.Line, join(path, "<<"), "merges a value that is not a mapping: use the alias of a mapping")
-		default:
-			d.value(path, merged, v, new(schema.Field), depth+1)
-		}
-	})
 	seen := make(map[string]int)
 	_, keys := keysIn(v.Type())
 	pairs(n, func(k, value *yaml.Node) {
 		if isMerge(k) {
+			d.reportMerge(path, value)
 			return
 		}
 		name, ok := keyOf(k)
@@ -226,9 +213,14 @@ func (d *decoder) mapping(path string, n *yaml.Node, v reflect.Value, depth int)
 			d.texts = append(d.texts, t)
 			return
 		}
-		into.SetZero() // a key replaces the merged one whole
+		into.SetZero() // schema.Begin may have set it
 		d.value(at, value, into, f.Field, depth+1)
 	})
+}
+
+// reportMerge reports the value of a key << that merger has left.
+func (d *decoder) reportMerge(path string, value *yaml.Node) {
+	d.addAt(value.Line, join(path, "<<"), "merges a value that is not a mapping, or itself: use the alias of a mapping, or a list of them")
 }
 
 // table decodes a mapping whose keys are the operator's own, of text to text.
@@ -240,6 +232,10 @@ func (d *decoder) table(path string, n *yaml.Node, v reflect.Value, f *schema.Fi
 	out := reflect.MakeMap(v.Type())
 	lines := map[string]int{}
 	pairs(n, func(k, node *yaml.Node) {
+		if isMerge(k) {
+			d.reportMerge(path, node)
+			return
+		}
 		key, _ := keyOf(k)
 		at := join(path, showKey(key))
 		if d.isRepeated(lines, key, at, k.Line) {

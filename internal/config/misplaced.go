@@ -92,24 +92,14 @@ func (d *decoder) pool() (pool section, isInPool bool) {
 	return d.open[i], true
 }
 
-// isWorkerPool reports whether a pool's mapping has worker: true, as its own key or in a mapping that it merges.
-func isWorkerPool(pool *yaml.Node) bool {
-	for depth := 0; pool != nil && depth < maxDepth; depth++ {
-		var worker, merged *yaml.Node
-		pairs(pool, func(k, value *yaml.Node) {
-			switch name, _ := keyOf(k); {
-			case isMerge(k):
-				merged = cmp.Or(value.Alias, value)
-			case name == "worker":
-				worker = cmp.Or(value.Alias, value)
-			}
-		})
-		if worker != nil {
-			return switches[strings.ToLower(worker.Value)]
+// isWorkerPool reports whether a pool's mapping has worker: true.
+func isWorkerPool(pool *yaml.Node) (isWorker bool) {
+	pairs(pool, func(k, value *yaml.Node) {
+		if name, _ := keyOf(k); name == "worker" {
+			isWorker = switches[strings.ToLower(cmp.Or(value.Alias, value).Value)]
 		}
-		pool = merged
-	}
-	return false
+	})
+	return isWorker
 }
 
 // homes returns where a key belongs that the current section lacks. The search widens from that section outwards.
@@ -265,7 +255,7 @@ func isSinglePool(body *yaml.Node) bool {
 	names, _ := keysIn(fileType)
 	pairs(body, func(k, _ *yaml.Node) {
 		name, _ := keyOf(k)
-		hasPoolKey = hasPoolKey || isMerge(k) || homesOf(cmp.Or(poolSynonyms[name], name), section{"", poolType}) != nil
+		hasPoolKey = hasPoolKey || homesOf(cmp.Or(poolSynonyms[name], name), section{"", poolType}) != nil
 		hasTopKey = hasTopKey || homesOf(name, section{"", fileType}) != nil || suggest.Nearest(name, names) != ""
 	})
 	return hasPoolKey || !hasTopKey

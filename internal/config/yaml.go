@@ -36,12 +36,17 @@ func documents(p *problems, data []byte) (docs []*yaml.Node) {
 	}
 	data, restore := hideBreaks(withoutVersion(data))
 	loader, err := yaml.NewLoader(bytes.NewReader(data), yaml.WithUniqueKeys(false))
+	merges := merger{budget: maxNodes + len(data)}
 	for err == nil {
 		var doc yaml.Node
 		if err = loader.Load(&doc); err != nil || len(doc.Content) == 0 {
 			continue
 		}
 		restore(&doc)
+		if !merges.flatten(&doc) {
+			p.addAt(doc.Line, "", "is too large after its merges (<<): shorten it")
+			return nil
+		}
 		if body := doc.Content[0]; !isNull(body) {
 			docs = append(docs, body)
 		}
