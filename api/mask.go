@@ -44,7 +44,7 @@ func mergePath(into, from protoreflect.Message, path string) bool {
 	case !isNested:
 		setField(into, from, f)
 		return true
-	case isOutputOnly(f):
+	case IsOutputOnly(f):
 		return true
 	case !isMessage(f):
 		return false
@@ -55,7 +55,7 @@ func mergePath(into, from protoreflect.Message, path string) bool {
 // mergePopulated sets the fields that from has, one by one below each message.
 func mergePopulated(into, from protoreflect.Message) {
 	from.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-		if isMessage(f) && !isOutputOnly(f) && strings.HasPrefix(string(f.Message().FullName()), "doproxy.") {
+		if isMessage(f) && !IsOutputOnly(f) && strings.HasPrefix(string(f.Message().FullName()), "doproxy.") {
 			mergePopulated(into.Mutable(f).Message(), v.Message())
 		} else {
 			setField(into, from, f)
@@ -66,7 +66,7 @@ func mergePopulated(into, from protoreflect.Message) {
 
 func setField(into, from protoreflect.Message, f protoreflect.FieldDescriptor) {
 	switch {
-	case isOutputOnly(f):
+	case IsOutputOnly(f):
 	case from.Has(f):
 		into.Set(f, from.Get(f))
 	default:
@@ -78,7 +78,8 @@ func isMessage(f protoreflect.FieldDescriptor) bool {
 	return f.Message() != nil && !f.IsList() && !f.IsMap()
 }
 
-func isOutputOnly(f protoreflect.FieldDescriptor) bool {
+// IsOutputOnly reports whether only the server sets a field.
+func IsOutputOnly(f protoreflect.FieldDescriptor) bool {
 	behaviors, _ := proto.GetExtension(f.Options(), annotations.E_FieldBehavior).([]annotations.FieldBehavior)
 	return slices.Contains(behaviors, annotations.FieldBehavior_OUTPUT_ONLY)
 }

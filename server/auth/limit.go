@@ -16,7 +16,7 @@ import (
 
 // Limit returns an answer without what is about pools that the caller's role does not extend to: resource names of pools and
 // of what is in them, wherever they stand, all messages that are about such a pool, and the names of these pools, their droplets and hosts
-// in texts. The answer itself may be shared with other calls, and stays as it is. What is no message is returned unchanged. st is the
+// in doproxy's own texts. The answer itself may be shared with other calls, and stays as it is. What is no message is returned unchanged. st is the
 // whole inventory.
 func (i *Identity) Limit(st *inventory.State, answer any) any {
 	m, ok := answer.(proto.Message)
@@ -52,6 +52,7 @@ type limiter struct {
 	others *others
 
 	isInNodeDiagnosis bool
+	isInVerbatim      bool
 }
 
 // limited returns m, or a copy without what the caller must not see. Copies share with m what is the same in both.
@@ -68,6 +69,7 @@ func (l *limiter) limited(m protoreflect.Message) protoreflect.Message {
 		}
 	}
 	m.Range(func(fd protoreflect.FieldDescriptor, v protoreflect.Value) bool {
+		l := l.forField(m, fd)
 		switch {
 		case fd.IsMap():
 			if texts, isSame := l.limitedMap(m, fd, v.Map()); !isSame {
@@ -172,7 +174,7 @@ func (l *limiter) sees(fd protoreflect.FieldDescriptor, v protoreflect.Value) bo
 		return false
 	}
 	if fd.Kind() == protoreflect.StringKind {
-		return !strings.HasPrefix(v.String(), "pools/") || l.seesName(v.String())
+		return l.isInVerbatim || !strings.HasPrefix(v.String(), "pools/") || l.seesName(v.String())
 	}
 	if fd.Message() == nil {
 		return true

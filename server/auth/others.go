@@ -51,6 +51,9 @@ const masked = "(of another pool)"
 // mask returns a text without names of others. A text with no space in it is a value for programs, such as a region: it goes as a
 // whole, and only for a name that cannot be one of their words. isText says that it is for people all the same.
 func (l *limiter) mask(text string, isText bool) string {
+	if l.isInVerbatim {
+		return text
+	}
 	isText = isText || strings.ContainsAny(text, " \n")
 	isSame := true
 	next := words.ReplaceAllStringFunc(text, func(word string) string {
