@@ -12,8 +12,8 @@ import (
 var secretOptions = schema.WithTrait[Backend]("secret")
 
 // WithSecrets returns the specification with another text in place of each secret in it: user data, host scripts, passwords of the
-// servers that its metrics are read from, and variables, headers and matched values that are secrets by their name or form. Each is what
-// replace returns for the one before and the path of its field. Hashes that stand for secrets are replaced likewise.
+// servers that its metrics are read from, and variables, arguments, headers and matched values that are secrets by their name or form. Each
+// is what replace returns for the one before and the path of its field. Hashes that stand for secrets are replaced likewise.
 func (s PoolSpec) WithSecrets(replace func(field, text string) string) PoolSpec {
 	s.Template = s.Template.WithSecrets(replace)
 	if s.Autoscaling != nil {
@@ -61,6 +61,7 @@ func (t Template) WithSecrets(replace func(field, text string) string) Template 
 	for name, value := range c.Secrets {
 		c.Secrets[name] = replace("template.container.secrets."+name, value)
 	}
+	c.replaceInCommands(replace)
 	if c.HostScripts != nil {
 		c.HostScripts = new(*c.HostScripts)
 		for name, script := range map[string]*string{"setup": &c.HostScripts.Setup, "shutdown": &c.HostScripts.Shutdown} {
@@ -74,6 +75,26 @@ func (t Template) WithSecrets(replace func(field, text string) string) Template 
 		c.Registry.Password = replace("template.container.registry.password", c.Registry.Password)
 	}
 	return t
+}
+
+// replaceInCommands replaces the secrets in the arguments of a container's commands. It changes none of the slices that c had.
+func (c *Container) replaceInCommands(replace func(field, text string) string) {
+	commands := map[string]*[]string{
+		"command": &c.Command, "entrypoint": &c.Entrypoint, "health_command": &c.HealthCommand, "release_command": &c.ReleaseCommand,
+	}
+	c.Jobs = slices.Clone(c.Jobs)
+	for i := range c.Jobs {
+		commands[fmt.Sprintf("jobs[%d].command", i)] = &c.Jobs[i].Command
+	}
+
+	for name, command := range commands {
+		*command = slices.Clone(*command)
+		for i, argument := range *command {
+			(*command)[i] = secret.Replace(argument, func(text string) string {
+				return replace(fmt.Sprintf("template.container.%s[%d]", name, i), text)
+			})
+		}
+	}
 }
 
 // withRouteSecrets returns a copy of the routes with the secrets that they match replaced.

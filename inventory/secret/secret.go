@@ -27,13 +27,15 @@ var forms = []*regexp.Regexp{
 	regexp.MustCompile(`(https://(?:hooks\.slack\.com/[a-z]+|(?:[a-z]+\.)?discord(?:app)?\.com/api/webhooks)/)(` + sum + `|[^\s"'?]+)`),
 	// The end may be missing, where a text was cut.
 	regexp.MustCompile(`(?s)(-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----)(` + sum + `|.*?(?:-----END [A-Z0-9 ]*PRIVATE KEY-----|$))`),
+	// An option of a command, unless its value is a variable.
+	regexp.MustCompile(`(--[a-z-]*(?:password|secret|token|api-key)=)(` + sum + `|[^\s"'$][^\s"']*)`),
 	// The password of a URL. One with a slash in it is none for programs, but people write it: what stands after the colon of a host is a
 	// port, and has digits alone.
 	regexp.MustCompile(`([A-Za-z][A-Za-z0-9+.-]*://[^\s/?#:@\["']*:)([^\s/?#"']+|[^\s/?#"']*[^\s/?#"'0-9][/?#][^\s"'@]*)@`),
 }
 
 // marks are in every text that has a secret's form.
-var marks = []string{"://", "_v1_", "doproxy", "whsec_", "PRIVATE KEY"}
+var marks = []string{"://", "_v1_", "doproxy", "whsec_", "PRIVATE KEY", "password=", "secret=", "token=", "api-key="}
 
 var hash = regexp.MustCompile("^" + sum + "$")
 
@@ -90,7 +92,7 @@ func Replace(text string, replace func(secret string) string) string {
 // names are the last words of the names of what has a secret.
 var names = []string{
 	"user_data", "token", "secret", "password", "passwd", "private_key", "api_key", "hash_key", "authorization",
-	"signing_key", "secret_access_key", "routing_key",
+	"signing_key", "secret_access_key", "routing_key", "secret_key", "secret_key_base", "master_key", "encryption_key", "pass", "passphrase",
 }
 
 // IsName says whether a field or variable of this name has a secret, such as password or stats_password.

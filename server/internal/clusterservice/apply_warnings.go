@@ -27,6 +27,7 @@ func (s *Service) warnOfFile(ctx context.Context, st *inventory.State, w *edit.P
 		add(warning.ForAppliedImage(st, caller, w.Spec.Template.Container, before, next))
 		response.Notes = warning.NoteKeptImage(w.Spec.Template.Container, before, next)
 	}
+	add(warning.ForPlainSecrets(before, next))
 	add(warning.ForEndedMaintenance(caller, before, next))
 	add(warning.ForOverriddenEnv(next))
 	response.Notes = append(response.Notes, warning.NoteHeldRedirect(st, next, planned)...)
