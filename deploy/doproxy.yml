@@ -538,6 +538,7 @@ pools:
   # Examples of other kinds of pools: docs/containers.md and docs/existing-servers.md.
   ##- name: shop
   ##  worker: false
+  ##  ephemeral_data: false
   ##  template:
   ##    container:
   ##      image: registry.example.com/shop/web:v1

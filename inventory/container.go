@@ -57,6 +57,12 @@ type Container struct {
 	HostScripts *HostScripts `json:"host_scripts,omitempty"`
 }
 
+// ImageVolumes are the directories that the image with a digest declares with VOLUME.
+type ImageVolumes struct {
+	Digest string   `json:"digest"`
+	Paths  []string `json:"paths"`
+}
+
 // Registry holds the credentials for one registry. They are not part of Template.Hash, so rotating them replaces no droplet.
 type Registry struct {
 	// Server is the only host that receives the credentials.

@@ -75,6 +75,8 @@ type PoolSpec struct {
 	Firewall *PoolFirewall `json:"firewall,omitempty"`
 	// Worker pools take no requests. It cannot change after the pool is created.
 	Worker bool `json:"worker,omitempty"`
+	// EphemeralData accepts that the data on a container's disk is lost with its droplet.
+	EphemeralData bool `json:"ephemeral_data,omitempty" changes:"nothing"`
 	// Members is nil for a pool whose droplets doproxy creates from Template.
 	Members *PoolMembers `json:"members,omitempty" before:"backend" none:"none" changes:"haproxy"`
 }
@@ -141,6 +143,8 @@ type Pool struct {
 	ReplacedSecrets map[string]string `json:"replaced_secrets,omitempty"`
 	// RevertedSecrets names the secrets whose change an automatic rollback has undone, until they are set or deleted. Sorted.
 	RevertedSecrets []string `json:"reverted_secrets,omitempty"`
+	// Volumes is nil unless an image of the pool has declared volumes for lasting data.
+	Volumes *ImageVolumes `json:"volumes,omitempty"`
 
 	// The rest is the leader's.
 

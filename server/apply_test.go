@@ -41,7 +41,7 @@ func (n *node) applyAll(t *testing.T, reqs ...*pb.ApplyRequest) ([]*pb.ApplyResp
 // pathPool is a pool for the requests below a path.
 func pathPool(name, path string) *pb.Pool {
 	p := webPool()
-	p.Name, p.HostnamePrefix, p.Desired, p.Min = "pools/"+name, name, nil, 0
+	p.Name, p.HostnamePrefix, p.Desired, p.Min = "pools/"+name, name, new(int32), 0
 	p.Backend = &pb.Backend{Paths: []string{path}}
 	return p
 }

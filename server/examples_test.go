@@ -144,7 +144,7 @@ var examples = map[string][]example{
 
 const (
 	ciToken   = `{"token": {"name": "tokens/ci", "role": "ROLE_OPERATOR", "pools": ["pools/web"]}}`
-	mixedPool = `{"name": "pools/mixed", "max": 4, "backend": {"hosts": ["mixed.example.com"]}, "template": {
+	mixedPool = `{"name": "pools/mixed", "desired": 0, "max": 4, "backend": {"hosts": ["mixed.example.com"]}, "template": {
 		"region": "nyc3", "size": "s-1vcpu-1gb", "image": "debian-13-x64", "userData": "#!/bin/sh\necho hunter2", "variants": [
 			{"name": "small", "size": "s-1vcpu-2gb", "weight": 50}, {"name": "large", "size": "s-2vcpu-4gb", "weight": 90}]}}`
 )

@@ -120,7 +120,7 @@ func TestForecastOfVariants(t *testing.T) {
 		p := webPool()
 		p.Template.Variants = variants
 		p.Policy = &pb.Policy{Placement: "shares"}
-		p.Autoscaling = &pb.Autoscaling{RequestsPerSecond: 100}
+		p.Autoscaling = &pb.Autoscaling{Mode: pb.AutoscalingMode_AUTOSCALING_MODE_ADVISE, RequestsPerSecond: 100}
 		return p
 	}
 	forecast := func(p *pb.Pool, desired int32) *pb.Forecast {

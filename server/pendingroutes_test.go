@@ -206,6 +206,7 @@ func TestWarningsOfMovedRequests(t *testing.T) {
 	onDemand, port := routed("next", 0, "a.test"), func(name string, port uint32) *pb.Pool {
 		p := routed(name, 2, "")
 		p.Backend.TcpPort = port
+		p.Backend.Access = []*pb.AccessRule{{Allow: []string{"0.0.0.0/0", "::/0"}}}
 		return p
 	}
 	onDemand.Autoscaling = &pb.Autoscaling{Mode: pb.AutoscalingMode_AUTOSCALING_MODE_ON, RequestsPerSecond: 10}

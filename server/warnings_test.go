@@ -176,17 +176,17 @@ func TestWarningsOfReroutes(t *testing.T) {
 	}
 }
 
-// TestWarningOfEmptyPool checks that only a new pool that runs nothing by omission gets the warning.
-func TestWarningOfEmptyPool(t *testing.T) {
+// TestPoolWithoutSize checks that only a new pool that runs nothing by omission is rejected.
+func TestPoolWithoutSize(t *testing.T) {
 	c := newCluster(t, 1)
-	isWarned := func(change func(*pb.Pool), isDryRun bool) bool {
+	isRejected := func(change func(*pb.Pool), isDryRun bool) bool {
 		p := webPool()
 		p.Min, p.Desired = 0, nil
 		change(p)
 		reqs := wants(p)
 		reqs[0].ValidateOnly = isDryRun
-		warnings := must(c.nodes[0].applyAll(t, reqs...))[0].GetPool().GetPool().GetWarnings()
-		return slices.ContainsFunc(warnings, func(w *pb.PoolWarning) bool { return strings.Contains(w.GetMessage(), "will run nothing") })
+		_, err := c.nodes[0].applyAll(t, reqs...)
+		return err != nil && strings.Contains(err.Error(), "would run nothing")
 	}
 	unchanged := func(*pb.Pool) {}
 	for _, step := range []struct {
@@ -197,11 +197,12 @@ func TestWarningOfEmptyPool(t *testing.T) {
 		{"min 1", func(p *pb.Pool) { p.Min = 1 }, true, false},
 		{"desired 0", func(p *pb.Pool) { p.Desired = proto.Int32(0) }, true, false},
 		{"a dry run", unchanged, true, true},
-		{"created", unchanged, false, true},
+		{"not created", unchanged, false, true},
+		{"created", func(p *pb.Pool) { p.Desired = proto.Int32(0) }, false, false},
 		{"applied again", unchanged, false, false},
 	} {
-		if got := isWarned(step.change, step.isDryRun); got != step.want {
-			t.Errorf("%s: warned is %t, want %t", step.name, got, step.want)
+		if got := isRejected(step.change, step.isDryRun); got != step.want {
+			t.Errorf("%s: rejected is %t, want %t", step.name, got, step.want)
 		}
 	}
 }

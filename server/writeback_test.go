@@ -62,7 +62,7 @@ func TestWriteBack(t *testing.T) {
 	pool.Backend = &pb.Backend{
 		Variables: map[string]string{"db_password": "hunter2"}, RequestHeaders: map[string]string{"Authorization": "Bearer hunter2"},
 	}
-	pool.Autoscaling = &pb.Autoscaling{Metrics: []*pb.ScalingMetric{
+	pool.Autoscaling = &pb.Autoscaling{Mode: pb.AutoscalingMode_AUTOSCALING_MODE_ADVISE, Metrics: []*pb.ScalingMetric{
 		{Type: "prometheus", Target: 1, Url: "https://ops:hunter2@prometheus.test", Query: "up"},
 	}}
 	applied := must(n.applyAll(t, &pb.ApplyRequest{Object: &pb.ApplyRequest_Pool{Pool: pool}},

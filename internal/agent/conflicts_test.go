@@ -15,6 +15,9 @@ import (
 func poolsWith(keys ...string) string {
 	text := "pools:\n"
 	for i, k := range keys {
+		if !strings.HasPrefix(k, "min:") {
+			k = "min: 0, " + k
+		}
 		text += fmt.Sprintf("- {name: %s, max: 5, template: {region: nyc3, size: s-1vcpu-1gb, image: %s}, %s}\n", []string{"web", "api"}[i], formerImage, k)
 	}
 	return text
@@ -42,9 +45,9 @@ func TestSettingsThatCannotWork(t *testing.T) {
 		"https_only, other names":    {file: "ingress: {https: {names: [b.example.com]}}\n" + poolsWith(httpsOnly), warning: "covers a.example.com"},
 		"https without hosts":        {file: https, warning: "orders no TLS certificate"},
 		"https loses its hosts":      {before: https + poolsWith(httpsOnly), file: poolsWith("min: 0"), warning: "orders no TLS certificate"},
-		"tcp_port of a bind":         {file: poolsWith("backend: {tcp_port: 8000}"), rejected: "haproxy.bind"},
+		"tcp_port of a bind":         {file: poolsWith("backend: {tcp_port: 8000, access: [{allow: [10.0.0.0/8]}]}"), rejected: "haproxy.bind"},
 		"HTTP option on a TCP pool":  {file: poolsWith("backend: {tcp_port: 7000, sticky_cookie: S}"), rejected: "sticky_cookie"},
-		"HTTP check on a TCP pool":   {file: poolsWith("backend: {tcp_port: 7000, health_host: a.test}"), warning: "a.test is ignored"},
+		"HTTP check on a TCP pool":   {file: poolsWith("backend: {tcp_port: 7000, health_host: a.test, access: [{allow: [10.0.0.0/8]}]}"), warning: "a.test is ignored"},
 		"cookie removed":             {file: poolsWith(`backend: {sticky_cookie: S, response_headers: {Set-Cookie: ""}}`), warning: "sticky sessions"},
 		"cookie shared":              {file: poolsWith("backend: {sticky_cookie: S}", "backend: {sticky_cookie: S, paths: [/api]}"), warning: "overwrites"},
 		"cookie on two hosts":        {file: poolsWith("backend: {sticky_cookie: S}", "backend: {sticky_cookie: S, hosts: [a.test]}")},

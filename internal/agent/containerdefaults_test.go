@@ -33,7 +33,7 @@ func (c migrationRig) siteFile(shopKeys string) string {
 	return writeFile(c.t, `ingress: {https: {names: [api.example.com, www.example.com]}}
 pools:
 - {name: shop, min: 1, template: {container: {image: 'shop:v1', port: 8080}}, `+shopKeys+`}
-- {name: api, backend: {hosts: [api.example.com]}, template: {container: {image: 'api:v1', port: 8080}}}
+- {name: api, min: 0, backend: {hosts: [api.example.com]}, template: {container: {image: 'api:v1', port: 8080}}}
 - {name: web, backend: {hosts: [web.example.com], port: 8080}, template: {region: nyc3, size: s-1vcpu-1gb, image: debian-12-x64}}`)
 }
 

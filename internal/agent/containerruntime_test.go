@@ -49,7 +49,7 @@ func TestRuntimeVersionReplacesNoDroplet(t *testing.T) {
 func TestContainerSettingsAreChecked(t *testing.T) {
 	runMigrations(t, 1, func(c migrationRig) {
 		apply := func(keys string) string {
-			return "apply -f " + writeFile(t, "{name: shop, backend: {hosts: [shop.test]}, template: {container: {image: shop, port: 80, "+keys+"}}}\n")
+			return "apply -f " + writeFile(t, "{name: shop, min: 0, backend: {hosts: [shop.test]}, template: {container: {image: shop, port: 80, "+keys+"}}}\n")
 		}
 		c.expect(cli.ExitUsage, apply("memory: 512"), "memory", "such as 512m")
 		c.expect(cli.ExitUsage, apply("memory: 1m"), "at least 16m")

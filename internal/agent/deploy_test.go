@@ -123,7 +123,7 @@ func TestDeployRejectsBadImages(t *testing.T) {
 		}
 		d.expect(4, "rate limit", "deploy", "web", "shop:busy")
 		d.Doproxy("apply", "-f", writeFile(t, `pools:
-  - {name: script, backend: {hosts: [a.test]}, template: {region: nyc3, size: s-1vcpu-1gb, image: debian-13-x64, user_data: "#!/bin/sh"}}
+  - {name: script, min: 0, backend: {hosts: [a.test]}, template: {region: nyc3, size: s-1vcpu-1gb, image: debian-13-x64, user_data: "#!/bin/sh"}}
   - {name: own, backend: {hosts: [b.test]}, members: {tag: own}}`), "--no-wait")
 		d.expect(2, "add it to the pool's file", "deploy", "script", "shop:v1")
 		d.expect(4, "own", "deploy", "own", "shop:v1")
@@ -140,7 +140,7 @@ func TestUnpublishedPortsAreRejected(t *testing.T) {
 	runDeployTest(t, agenttest.Options{}, func(d deployTest) {
 		d.Doproxy("apply", "-f", d.file("shop:v1, port: 8080, env: {PORT: 3000}")) // a proxy in the container may forward to PORT
 		file := func(backend, container string) string {
-			return writeFile(t, "{name: shop, backend: {hosts: [a.test], "+backend+"}, template: {container: {image: shop, "+container+"}}}")
+			return writeFile(t, "{name: shop, min: 0, backend: {hosts: [a.test], "+backend+"}, template: {container: {image: shop, "+container+"}}}")
 		}
 		d.expect(2, "backend.health_port: 9090", "apply", "-f", file("health_port: 9090", ""))
 		d.expect(2, "variable PORT", "apply", "-f", file("", "env: {PORT: 3000}"))

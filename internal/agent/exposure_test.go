@@ -28,7 +28,8 @@ func applyBackends(t *testing.T, settings string, pools ...string) []string {
 func TestCommandsAskBeforeExposing(t *testing.T) {
 	agenttest.Run(t, agenttest.Options{Nodes: 1}, func(c *agenttest.Cluster) {
 		locked := `access: [{basic_auth: {a: "$2y$05$` + strings.Repeat("a", 53) + `"}}]`
-		c.Doproxy(applyBackends(t, "", "app hosts: [a.test], "+locked, "shop hosts: [b.test]", "admin hosts: [b.test], paths: [/café], "+locked,
+		c.Doproxy(applyBackends(t, "ingress: {trusted_proxies: [192.0.2.99]}",
+			"app hosts: [a.test], "+locked, "shop hosts: [b.test]", "admin hosts: [b.test], paths: [/café], "+locked,
 			"blue hosts: [c.test], split: [{pool: green, weight: 100}]", "green target_only: true, "+locked)...)
 		backup := filepath.Join(t.TempDir(), "backup.yml")
 		c.Doproxy("backup", "-f", backup)
@@ -69,7 +70,6 @@ func TestApplyWarnsOfIneffectiveAccessRules(t *testing.T) {
 			{"hosts: [a.test], access: [{path: /api/admin, " + office + "}]", "hosts: [a.test], access: [{path: /admin, " + office + "}]", "pool api serves"},
 			{"hosts: [b.test], access: [{deny: [0.0.0.0/0]}]", `hosts: [b.test], access: [{deny: [0.0.0.0/0]}, {deny: ["::/0"]}]`, `add "::/0"`},
 			{"hosts: [b.test], access: [{" + office + "}, {path: /hook, allow: [0.0.0.0/0]}]", "hosts: [b.test], access: [{" + office + ", except: [/hook]}]", "is still protected"},
-			{"tcp_port: 6379", "tcp_port: 6379, access: [{" + office + "}]", "port 6379 of the load balancers opens to the internet"},
 		} {
 			for backend, warns := range map[string]bool{test.wrong: true, test.right: false} {
 				args := applyBackends(t, "firewalls: {managed: true}", "api hosts: [a.test], paths: [/api]", "app "+backend)

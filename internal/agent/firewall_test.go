@@ -104,7 +104,7 @@ func (c launched) wantFirewall(prefix, want string) {
 //test:tier full (slow)
 func TestFirewallsFollowPools(t *testing.T) {
 	runLaunched(t, 2, func(c launched) {
-		db := launchedPool("db", "", "tcp_port: 5432")
+		db := launchedPool("db", "", "tcp_port: 5432, access: [{allow: [0.0.0.0/0, '::/0']}]")
 		for range 2 { // the second run changes nothing, and must not succeed either
 			c.apply(db, "firewall shop-lb drops connections to port 5432")
 		}

@@ -116,7 +116,7 @@ func TestLinkedPoolsRollBackTogether(t *testing.T) {
 func TestLinkRules(t *testing.T) {
 	runMigrations(t, 1, func(c migrationRig) {
 		worker := func(name, container string) string {
-			return "apply -f " + writeFile(t, "{name: "+name+", worker: true, template: {container: {"+container+"}}}")
+			return "apply -f " + writeFile(t, "{name: "+name+", min: 0, worker: true, template: {container: {"+container+"}}}")
 		}
 		file := c.groupFile("v1", linkedWorker)
 		c.Doproxy("apply", "-f", file)

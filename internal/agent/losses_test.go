@@ -121,7 +121,7 @@ func TestDisruptiveApply(t *testing.T) {
 		{"defaults: {ssh_keys: ['4711']}", "defaults: {}", "no longer get the key 4711"},
 		{fmt.Sprintf(pool, "", hosts, "desired: 8\n"+scaling), fmt.Sprintf(pool, "", hosts, "desired: 1"), "shrinks from 8 droplets to 1"},
 		{fmt.Sprintf(pool, ", user_data: x", hosts, ""), fmt.Sprintf(pool, "", hosts, ""), "the user data is removed"},
-		{fmt.Sprintf(pool, "", "tcp_port: 5432", ""), fmt.Sprintf(pool, "", "tcp_port: 5433", ""), "no longer send port 5432"},
+		{fmt.Sprintf(pool, "", "tcp_port: 5432, access: [{allow: [0.0.0.0/0, '::/0']}]", ""), fmt.Sprintf(pool, "", "tcp_port: 5433, access: [{allow: [0.0.0.0/0, '::/0']}]", ""), "no longer send port 5432"},
 	}
 	agenttest.Run(t, agenttest.Options{Nodes: 1}, func(c *agenttest.Cluster) {
 		c.Doproxy("pause") // only the responses matter

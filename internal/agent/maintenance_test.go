@@ -165,8 +165,8 @@ func TestMaintenanceOfLinkedPools(t *testing.T) {
 		d.Doproxy("apply", "-f", writeFile(t, `pools:
 - {name: web, min: 1, template: {container: {image: 'shop:v1', jobs: [{name: report, cron: '0 3 * * *', command: [report]}]}}}
 - {name: queue, worker: true, min: 1, template: {container: {from: web, command: [work]}}}
-- {name: admin, backend: {hosts: [admin.test]}, template: {container: {from: web}}}
-- {name: db, backend: {tcp_port: 5432}, template: {container: {image: 'db:v1'}}}
+- {name: admin, min: 0, backend: {hosts: [admin.test]}, template: {container: {from: web}}}
+- {name: db, min: 0, backend: {tcp_port: 5432, access: [{allow: [10.0.0.0/8]}]}, template: {container: {image: 'db:v1'}}}
 `))
 		const denial = "--pool for each linked pool"
 		partial := d.operatorToken("partial", "web", "admin")

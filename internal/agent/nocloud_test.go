@@ -57,7 +57,7 @@ func TestNoCloudRunsHealthy(t *testing.T) {
 		e.apply(0, "2 of 2 members serving", memberPool("shop", addresses, ""))
 		e.applyText(0, "", automaticHTTPS)
 		e.apply(0, "", memberPool("shop", addresses, ", timeout: 45s"))
-		e.apply(0, "2 of 2 members serving", "{name: db, members: {"+addresses+"}, backend: {port: 8080, tcp_port: 5432}}")
+		e.apply(0, "2 of 2 members serving", "{name: db, members: {"+addresses+"}, backend: {port: 8080, tcp_port: 5432, access: [{allow: [0.0.0.0/0, '::/0']}]}}")
 		for _, command := range []string{
 			"drain " + e.servers[0].Address, "undrain " + e.servers[0].Address, "node restart --all --yes", "verify",
 		} {

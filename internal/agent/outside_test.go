@@ -13,7 +13,7 @@ func TestDropletMetricsNeedMonitoring(t *testing.T) {
 	runDeployTest(t, agenttest.Options{}, func(d deployTest) {
 		file := func(monitoring, metric string) string {
 			return writeFile(t, "name: web\nmin: 1\nmax: 3\ntemplate: {monitoring: "+monitoring+", container: {image: shop}}\n"+
-				"autoscaling: {metrics: [{type: "+metric+", target: 80}]}")
+				"autoscaling: {mode: advise, metrics: [{type: "+metric+", target: 80}]}")
 		}
 		for _, metric := range []string{"cpu", "memory", "load"} {
 			d.expect(0, "template.monitoring", "apply", "--dry-run", "-f", file("false", metric))

@@ -121,7 +121,8 @@ func TestPoolDeleteWhateverThePoolDoes(t *testing.T) {
 func TestPoolDeleteWarnsOfExposureFirst(t *testing.T) {
 	runMigrations(t, 1, func(c migrationRig) {
 		locked := `access: [{basic_auth: {a: "$2y$05$` + strings.Repeat("a", 53) + `"}}]`
-		c.Doproxy(applyBackends(t, "", "site hosts: [b.test]", "admin hosts: [b.test], paths: [/admin], port: 8080, "+locked)...)
+		c.Doproxy(applyBackends(t, "ingress: {trusted_proxies: [192.0.2.99]}",
+			"site hosts: [b.test]", "admin hosts: [b.test], paths: [/admin], port: 8080, "+locked)...)
 		c.expect(0, "scale admin 1")
 		for _, answer := range []string{"n\n", "y\n"} {
 			_, errs, exit := c.TryInTerminal(answer, "pool", "delete", "admin")

@@ -454,7 +454,7 @@ func TestDeployIgnoresCorrectedBackend(t *testing.T) {
 func TestRemovingSplitDoesNotTakeSiteDown(t *testing.T) {
 	runMigrations(t, 1, func(c migrationRig) {
 		file := func(split string) string {
-			return writeFile(t, "pools:\n- {name: blue, template: {container: {image: 'shop:v1'}}, backend: {hosts: [a.test]"+split+"}}\n"+
+			return writeFile(t, "pools:\n- {name: blue, min: 0, template: {container: {image: 'shop:v1'}}, backend: {hosts: [a.test]"+split+"}}\n"+
 				"- {name: green, min: 1, template: {container: {image: 'shop:v2'}}, backend: {target_only: true}}")
 		}
 		c.Doproxy("apply", "-f", file(", split: [{pool: green, weight: 100}]"))

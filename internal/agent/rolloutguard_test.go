@@ -213,7 +213,7 @@ func TestGuardReportsPartialFailure(t *testing.T) {
 
 //test:tier full (slow)
 func TestGuardReportsUnverifiedRelease(t *testing.T) {
-	runGuarded(t, "min: 1, backend: {tcp_port: 6379}", func(c guardRig) {
+	runGuarded(t, "min: 1, backend: {tcp_port: 6379, access: [{allow: [0.0.0.0/0, '::/0']}]}", func(c guardRig) {
 		c.expect(0, "deploy shop shop:v2", "The release is unverified: it got too few requests")
 		c.expect(0, "rollout status shop", "unverified")
 		time.Sleep(time.Minute)

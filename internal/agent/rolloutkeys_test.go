@@ -138,7 +138,7 @@ func TestApplyNamesBadRolloutKeys(t *testing.T) {
 		c.expect(2, "apply"+c.rolloutFile("v1", "checks: [/api]"), "rollout.checks[0]", "path:")
 		c.expect(2, "apply"+c.rolloutFile("v1", "max_error_rate: 0.25"), "rollout.max_error_rate", "0.25", "such as 25%")
 
-		file := writeFile(t, "{name: shop, backend: {hosts: [shop.test], paths: [/app]}, rollout: {checks: [{path: /api}]}, "+
+		file := writeFile(t, "{name: shop, min: 0, backend: {hosts: [shop.test], paths: [/app]}, rollout: {checks: [{path: /api}]}, "+
 			"template: {container: {image: 'shop:v1', port: 8080}}}")
 		c.expect(0, "apply --dry-run -f "+file, "rollout.checks[0].path", "/api matches none of the pool's routes")
 	})

@@ -10,7 +10,7 @@ import (
 // TestWebhookFilterWarnings checks that apply names filters that match nothing. A pool in the same file counts as existing.
 func TestWebhookFilterWarnings(t *testing.T) {
 	file := writeFile(t, `
-pools: [{name: shop, template: {region: nyc3, size: s-1vcpu-1gb, image: debian-13-x64}, backend: {hosts: [shop.test]}}]
+pools: [{name: shop, min: 0, template: {region: nyc3, size: s-1vcpu-1gb, image: debian-13-x64}, backend: {hosts: [shop.test]}}]
 notifications:
   webhooks:
     - {name: typo, url: "https://hooks.test/", format: slack, types: [node.down, nodes.draned, rolout, node.xyz], pools: [shpo]}

@@ -148,7 +148,7 @@ func TestInvalidWorkers(t *testing.T) {
 		} {
 			c.expect(2, want, "", "apply -f "+workerFile(t, keys))
 		}
-		c.Doproxy("apply", "-f", workerFile(t, ""))
+		c.Doproxy("apply", "-f", workerFile(t, "min: 0"))
 		const template = "template: {region: nyc3, container: {image: jobs.test/app:v1}}\n"
 		c.expect(2, "cannot be changed", "", "apply -f "+writeFile(t, template+"name: jobs"))
 		c.expect(2, "is a worker pool", "", "apply -f "+writeFile(t, template+"name: shop\nbackend: {hosts: [a.test], split: [{pool: jobs}]}"))

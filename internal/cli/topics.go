@@ -97,6 +97,7 @@ The manual has more:
 const routingTopic = `Routing and HTTP options are keys of a pool's backend section:
 
     name: web
+    min: 2
     template: {region: nyc3, size: s-1vcpu-1gb, image: debian-13-x64}
     backend:
       hosts: [www.example.com]                  # host-based routing

@@ -44,17 +44,11 @@ func ParseDocument(file string, data []byte) (*Document, error) {
 }
 
 func parseDocument(file string, data []byte, w world) (*Document, error) {
-	return parseWithSources(file, data, w, map[string]poolSource{})
-}
-
-// poolSource is where a file declares a pool: the lines of its YAML document, and its key there.
-type poolSource struct {
-	document *problems
-	key      string
+	return parseWithSources(file, data, w, Sources{})
 }
 
 // parseWithSources also fills sources, by pool name.
-func parseWithSources(file string, data []byte, w world, sources map[string]poolSource) (*Document, error) {
+func parseWithSources(file string, data []byte, w world, sources Sources) (*Document, error) {
 	p := newProblems(file)
 	abs, err := filepath.Abs(file)
 	if err != nil {

@@ -29,15 +29,15 @@ type Objects struct {
 	NodeSettings string
 	// NodeAddresses are for FormatBackup, and come back as Backup.Nodes.
 	NodeAddresses []string
-
-	sources map[string]poolSource // by resource ID
+	// Sources has what the file sets of each pool, by resource ID.
+	Sources Sources
 }
 
 // Locate returns "file:line" for a pool's field as Apply names it, such as "pools/web.backend.port". It is empty for other fields.
 func (o *Objects) Locate(field string) string {
 	field, isPool := strings.CutPrefix(field, "pools/")
 	pool, path, _ := strings.Cut(field, ".")
-	s, isKnown := o.sources[pool]
+	s, isKnown := o.Sources[pool]
 	if !isPool || !isKnown {
 		return ""
 	}
@@ -46,22 +46,18 @@ func (o *Objects) Locate(field string) string {
 
 // ParseProto is ParseDocument in the form that the API takes.
 func ParseProto(file string, data []byte) (*Objects, error) {
-	sources := map[string]poolSource{}
+	sources := Sources{}
 	d, err := parseWithSources(file, data, workstation(), sources)
 	if err != nil {
 		return nil, err
 	}
 	o := &Objects{Warnings: d.Warnings, Backup: d.Backup, Certificates: d.certificates.request(), RecoveryData: d.recoveryData}
-	o.sources, o.NodeSettings = sources, d.nodeSettings
+	o.Sources, o.NodeSettings = sources, d.nodeSettings
 	for _, m := range d.maintenance {
 		o.addMaintenance(api.PoolName(m.Pool), m.toProto())
 	}
-	for _, p := range d.Pools {
-		m := api.SpecToProto(p.PoolSpec)
-		if p.DesiredSet {
-			m.Desired = new(int32(p.Desired))
-		}
-		o.Pools = append(o.Pools, m)
+	for i := range d.Pools {
+		o.Pools = append(o.Pools, sources.Message(&d.Pools[i]))
 	}
 	if d.Settings != nil {
 		o.Settings = api.SettingsToProto(nil, d.Settings, true)

@@ -20,6 +20,8 @@ type Shared struct {
 	Store string
 	// Pools are those to begin with.
 	Pools []Pool
+	// Sources has what the file sets of each pool.
+	Sources Sources
 	// Settings are those to begin with; zero is what the file leaves out.
 	Settings inventory.Settings
 	// Warnings are for the operator to read; nothing is broken.
@@ -61,7 +63,8 @@ func LoadShared(path string) (*Shared, error) {
 	}
 	s := &Shared{DigitalOcean: f.DigitalOcean, Store: f.Store}
 	if slices.ContainsFunc(clusterKeys, p.has) {
-		d, err := ParseDocument(path, data)
+		s.Sources = Sources{}
+		d, err := parseWithSources(path, data, workstation(), s.Sources)
 		if err != nil {
 			return nil, err
 		}

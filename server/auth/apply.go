@@ -17,7 +17,7 @@ import (
 // grantedFields lists, by section, the fields of a pool that Identity.AllowApply may change. Every other field is denied, including new
 // ones. Add a field only if it cannot attract another pool's requests, send requests elsewhere, read a secret, or widen network access.
 var grantedFields = map[string]string{
-	"":         "min max",
+	"":         "min max ephemeral_data",
 	"template": "region size image ssh_keys user_data ipv6 monitoring backups",
 	"template.container": "entrypoint memory init stop_signal health_command runtime_version " +
 		"image digest applied_image command port port_detected env registry release_command release_timeout secrets",

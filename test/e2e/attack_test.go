@@ -307,7 +307,7 @@ var attacks = []attack{
 		}
 		name := fmt.Sprint("evil-", i)
 		_, err := a.api.UpdatePool(context.Background(), &pb.UpdatePoolRequest{AllowMissing: true, Pool: &pb.Pool{
-			Name: "pools/" + name, HostnamePrefix: name, Max: 1, Backend: &pb.Backend{Hosts: []string{name}},
+			Name: "pools/" + name, HostnamePrefix: name, Desired: new(int32), Max: 1, Backend: &pb.Backend{Hosts: []string{name}},
 			Template: &pb.Template{Region: "nyc3", Size: "s-1vcpu-1gb", Image: "debian-12-x64", UserData: strings.Repeat("x", 64<<10)},
 		}})
 		return err

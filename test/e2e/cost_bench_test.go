@@ -71,7 +71,7 @@ func (c *cluster) fill(droplets int) {
 	file.WriteString("limits: {droplets: 0, creates_hourly: 0}\npools:\n")
 	pools, interval, scale := max(1, droplets/poolSize), 2*time.Second, []string{"scale", "--no-wait"}
 	for i := range pools {
-		fmt.Fprintf(&file, "- {name: pool%d, max: 1000, template: {region: nyc3, size: s-1vcpu-1gb, image: debian-12-x64},\n"+
+		fmt.Fprintf(&file, "- {name: pool%d, min: 0, max: 1000, template: {region: nyc3, size: s-1vcpu-1gb, image: debian-12-x64},\n"+
 			"   backend: {hosts: [pool%[1]d.test], port: %d, check_interval: %s}}\n", i, port, interval)
 		scale, interval = append(scale, fmt.Sprintf("pool%d=%d", i, droplets/pools)), time.Duration(droplets)*6*time.Millisecond
 	}

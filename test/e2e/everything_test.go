@@ -44,7 +44,7 @@ pools:
       split: [{pool: api}]
       access:
         - {path: /office, allow: [192.0.2.0/24]}
-        - {path: /admin, basic_auth: {alice: "$2b$04$abcdefghijklmnopqrstuu/LVz6MZlItEy42I2juLihZ66HnQx/cy"}} # open sesame
+` + everythingLogin + `
     template:
       region: nyc3
       size: s-1vcpu-1gb
@@ -58,9 +58,11 @@ pools:
     template: {region: nyc3, size: s-1vcpu-1gb, image: ubuntu-24-04-x64, user_data: "#cloud-config\npassword: api-secret\n"}
   - name: db
     desired: 1
-    backend: {port: 8080, tcp_port: 5432}
+    backend: {port: 8080, tcp_port: 5432, access: [{allow: [0.0.0.0/0, '::/0']}]}
     template: {region: nyc3, size: s-1vcpu-1gb, image: ubuntu-24-04-x64}
 `
+
+const everythingLogin = `        - {path: /admin, basic_auth: {alice: "$2b$04$abcdefghijklmnopqrstuu/LVz6MZlItEy42I2juLihZ66HnQx/cy"}} # open sesame`
 
 // everythingIngress is added after the launch, as the guide says. It omits the reserved IP.
 const everythingIngress = `ingress:
@@ -102,7 +104,7 @@ func startEverything(t *testing.T) *everything {
 	e.check(err)
 	e.receiveWebhooks()
 
-	file := e.write("shop.yml", everythingFile)
+	file := e.write("shop.yml", strings.Replace(everythingFile, everythingLogin, "", 1)) // the login needs HTTPS
 	e.must("launch", "--yes", file)
 	e.address = e.account()["addresses"][0]
 	e.ca = startHubCA(t, hub, e.address, 8*time.Minute)

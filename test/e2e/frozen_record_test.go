@@ -33,7 +33,8 @@ const (
 )
 
 // frozenPools is what a cluster gets before it is frozen. Add what a release stores in a new way. Both passwords are "secret".
-const frozenPools = `pools:
+const frozenPools = `ingress: {trusted_proxies: [192.0.2.99]} # for the logins over plain HTTP
+pools:
   - name: web
     desired: 2
     template: {region: nyc3, size: s-1vcpu-1gb, image: ubuntu-24-04-x64, user_data: "#!/bin/sh\necho secret-of-web\n"}

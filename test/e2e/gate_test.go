@@ -114,7 +114,7 @@ func TestGateForPools(t *testing.T) {
 		text := fmt.Sprintf("pools: [{name: %s, members: {addresses: ['127.0.0.1:%d']}, backend: {check_interval: 200ms, %s}}]\n", name, app, backend)
 		return []string{"apply", "-f", c.file(name+".yml", text)}
 	}
-	refused(t, "a busy port", c.run(0, apply("db", fmt.Sprint("tcp_port: ", taken.Addr().(*net.TCPAddr).Port))...), "pool db", c.Nodes[1].Name)
+	refused(t, "a busy port", c.run(0, apply("db", fmt.Sprint("access: [{allow: [0.0.0.0/0, '::/0']}], tcp_port: ", taken.Addr().(*net.TCPAddr).Port))...), "pool db", c.Nodes[1].Name)
 	c.ok(0, apply("shop", "hosts: [shop.test]")...)
 	c.ok(0, apply("shop", "hosts: [shop.test], response_headers: {X-Version: second}")...)
 	c.ok(0, "apply", "-f", c.file("ingress.yml", "ingress: {max_header_kib: 20}\n"))

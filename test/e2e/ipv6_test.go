@@ -88,7 +88,7 @@ func TestIPv6(t *testing.T) {
 	restart("  bind: '*:80'\n")
 	serves("http://127.0.0.1/", "https://127.0.0.1/")
 	const template = "desired: 1\nmax: 1\ntemplate: {region: nyc3, size: s-1vcpu-1gb, image: debian-13-x64}\n"
-	c.ok(0, "apply", "-f", c.file("tcp.yml", "name: raw\n"+template+"backend: {port: 8080, tcp_port: 7000}\n"))
+	c.ok(0, "apply", "-f", c.file("tcp.yml", "name: raw\n"+template+"backend: {port: 8080, tcp_port: 7000, access: [{allow: [0.0.0.0/0, '::/0']}]}\n"))
 	c.ok(0, "apply", "-f", c.file("seen.yml", "name: seen\n"+template+"backend: {port: 8080, health_path: /health, paths: [/seen], "+
 		"rate_limit: {requests: 3, period: 1h}}\n"))
 	c.awaitAAAA()

@@ -24,7 +24,7 @@ template:
     #cloud-config
     packages: [nginx]
     write_files: [{path: /etc/nginx/conf.d/second.conf, content: "server { listen 81; return 200 second; }"}]
-backend: {tcp_port: 1883, port: %d}
+backend: {tcp_port: 1883, port: %d, access: [{allow: [0.0.0.0/0, '::/0']}]}
 `
 
 // checkFirewalls adds a TCP pool, probes its ports from outside and from a load balancer, and changes its port under load.

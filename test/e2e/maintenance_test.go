@@ -10,6 +10,7 @@ import (
 )
 
 const maintenancePool = `name: shop
+min: 0
 template: {region: nyc3, size: s-1vcpu-1gb, image: debian-12-x64}
 backend: {port: 8080, hosts: [shop.test], maintenance: {page: back soon}}
 `

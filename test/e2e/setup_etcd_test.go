@@ -30,7 +30,7 @@ func TestSetupOnEtcd(t *testing.T) {
 		text := fmt.Sprintf(`digitalocean: {url: %q, allow_addresses: [198.18.0.0/15], metadata_url: %q}
 etcd: {endpoints: [%q]}
 limits: {droplets: %d}
-pools: [{name: web, template: {region: nyc3, size: s-1vcpu-1gb, image: ubuntu-24-04-x64, user_data: "#!/bin/sh\n# %s\n"}}]
+pools: [{name: web, min: 0, template: {region: nyc3, size: s-1vcpu-1gb, image: ubuntu-24-04-x64, user_data: "#!/bin/sh\n# %s\n"}}]
 `, machine.CloudURL+"/", machine.MetadataURL, endpoint, limit, release)
 		if err := os.WriteFile(m.Path(file), []byte(text+more), 0o600); err != nil {
 			t.Fatal(err)

@@ -150,7 +150,7 @@ func TestRedirectWaitsOnlyIfHarmless(t *testing.T) {
 			c.applySite("", "hosts: [example.com]")
 		}
 
-		c.apply(`pools: [{name: admin, template: {region: nyc3, size: s-1vcpu-1gb, image: debian-13-x64},
+		c.apply(`pools: [{name: admin, min: 0, template: {region: nyc3, size: s-1vcpu-1gb, image: debian-13-x64},
   backend: {hosts: [example.org], paths: [/admin], access: [{allow: [192.0.2.1]}]}}]`)
 		c.applySite("", renamed)
 		c.expectRedirect("example.com", true)

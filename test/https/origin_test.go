@@ -125,7 +125,7 @@ func TestOriginProblemFailsNoCommandThatFixesIt(t *testing.T) {
 func TestApplyWarnsOfNewHostWithOriginCertificate(t *testing.T) {
 	const (
 		warning = "trusted only through Cloudflare"
-		pool    = "{name: docs, template: {region: nyc3, size: s-1vcpu-1gb, image: debian-13-x64}, backend: {hosts: [%s]}}"
+		pool    = "{name: docs, min: 0, template: {region: nyc3, size: s-1vcpu-1gb, image: debian-13-x64}, backend: {hosts: [%s]}}"
 	)
 	for name, test := range map[string]struct {
 		unit, https, host string

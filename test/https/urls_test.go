@@ -36,7 +36,7 @@ func TestURLHidesHostsOfOtherPools(t *testing.T) {
 			run(t, 1, func(c *cluster) {
 				// Without hosts of its own, web gets the first listed name that no other pool has.
 				c.Doproxy("apply", "--no-wait", "-f", c.write(fmt.Sprintf(`ingress: {https: {directory: %q, names: [%s, %s]}}
-pools: [{name: web, %s}, {name: other, %[4]s, backend: {%s}}]`, first, test.listed, shop, template, test.backend)))
+pools: [{name: web, %s}, {name: other, min: 0, %[4]s, backend: {%s}}]`, first, test.listed, shop, template, test.backend)))
 				token := filepath.Join(t.TempDir(), "token")
 				c.Doproxy("token", "create", "--name", "ci", "--role", "viewer", "--pool", "web", "--output-file", token)
 

@@ -42,7 +42,8 @@ func TestVolumesAreNotKept(t *testing.T) {
 		f.Registry.Push("shop:v3", registrysim.Image{Volumes: []string{"/tmp", "/var/log/nginx"}})
 
 		f.prints(1, `"/var/www/html" is not kept`, "apply", f.container(""), "--dry-run")
-		f.prints(1, "managed database", "apply", f.container(""))
+		f.Registry.Push("shop:v1", registrysim.Image{})
+		f.prints(0, "is not kept", "apply", f.container(""))
 		f.AwaitServing("shop", 1)
 		f.prints(1, `"/data" is not kept`, "deploy", "shop", "shop:v2", "--dry-run")
 		f.prints(0, "is not kept", "deploy", "shop", "shop:v3", "--dry-run")

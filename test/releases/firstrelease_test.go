@@ -73,7 +73,7 @@ func TestFailingClientsLeaveAFirstReleaseFailing(t *testing.T) {
 }
 
 func TestRequireVerifiedPassesFirstReleasesThatFailNothing(t *testing.T) {
-	const tcp = "- {name: shop, min: 1, backend: {tcp_port: 5432}, template: {tags: [is-shop], container: {image: 'shop:v1', port: 8080}}}\n"
+	const tcp = "- {name: shop, min: 1, backend: {tcp_port: 5432, access: [{allow: [0.0.0.0/0, '::/0']}]}, template: {tags: [is-shop], container: {image: 'shop:v1', port: 8080}}}\n"
 	atMissingPage := strings.Replace(shop("min: 2"), "health_path: /health", "paths: [/health], health_path: /up", 1)
 	for name, tc := range map[string]struct {
 		pool, want string

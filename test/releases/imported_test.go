@@ -8,7 +8,7 @@ import (
 //test:tier core
 func TestNewTemplateSaysThatImportedDropletsStay(t *testing.T) {
 	pool := func(userData string) string {
-		return "- {name: old, backend: {hosts: [old.test], port: 8080}, " +
+		return "- {name: old, min: 0, backend: {hosts: [old.test], port: 8080}, " +
 			"template: {region: nyc3, size: s-1vcpu-1gb, image: debian-13-x64, user_data: '#!/bin/sh " + userData + "'}}\n"
 	}
 	run(t, pool("v1"), func(s site) {

@@ -90,7 +90,7 @@ func TestLastingFailuresPageAndTheFixShowsTheirCause(t *testing.T) {
 // The simulated cluster's store is etcd. TestLostNodeOnRaftHasOneFix in test/e2e has the integrated one.
 func TestLostNodeHasOneFixForItsStore(t *testing.T) {
 	options := agenttest.Options{Nodes: 3, ReservedIP: true}
-	runWith(t, options, shop("min: 1, max: 3, autoscaling: {requests_per_second: 50}"), func(s site) {
+	runWith(t, options, shop("min: 1, max: 3, autoscaling: {mode: advise, requests_per_second: 50}"), func(s site) {
 		p := s.startPager(slack)
 		time.Sleep(time.Minute)
 		lost := s.Holder()

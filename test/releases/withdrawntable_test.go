@@ -58,6 +58,7 @@ func runTeam(t *testing.T, rows []string, test func(m *team)) {
 			}
 		}
 
+		m.expect(0, "apply -f "+m.file("ingress: {trusted_proxies: [192.0.2.99]}"))
 		m.expect(0, "apply -f "+m.fileAt(0, "v1"))
 		m.expect(0, "token create --name ci --role operator --pool shop --allow-apply --output-file "+filepath.Join(dir, "ci"))
 		m.asCI = " --token-file " + filepath.Join(dir, "ci")

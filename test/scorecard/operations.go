@@ -18,7 +18,7 @@ func operations() []*Situation {
 		},
 		{Name: "add a host", Kinds: backends, script: addHost},
 		{
-			Name: "add basic auth", Kinds: backends,
+			Name: "add basic auth", Kinds: backends, Ingress: "trusted_proxies: [192.0.2.99]", // a login over plain HTTP needs it
 			NewBackend: `access: [{path: /admin, basic_auth: {alice: "$2y$05$lwyqtatRpuzvTXa2BAukr.JUmvc6Xi57y.f6AdXDCN0vMHfqGbnKO"}}]`,
 		},
 		{Name: "port and image together", Kinds: rollouts, script: changePortAndImage},

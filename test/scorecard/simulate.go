@@ -124,6 +124,10 @@ func (s *site) prepare() {
 		return
 	}
 
+	if s.run.Ingress != "" {
+		s.doproxy(s.applying("ingress: {" + s.run.Ingress + "}")...)
+	}
+
 	// The exit code says nothing about the change, and a site that is already broken may make it 4.
 	s.servers.isSettingUp.Store(true)
 	s.doproxy(s.applying("pools:\n" + s.run.poolsBefore())...)

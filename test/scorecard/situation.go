@@ -95,6 +95,8 @@ type Situation struct {
 	Pool, Backend, Rollout, Container string
 	// NewBackend replaces Backend in a change of the backend. The default adds a timeout of 20s.
 	NewBackend string
+	// Ingress has the keys of that section from before the change.
+	Ingress string
 	// OtherPools are further items of the pool file.
 	OtherPools string
 	// MovedPath limits a RouteMove to one path.

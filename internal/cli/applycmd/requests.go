@@ -21,7 +21,9 @@ func applyRequests(doc *session.Document) []*doproxyv1.ApplyRequest {
 		reqs = append(reqs, &doproxyv1.ApplyRequest{Object: &doproxyv1.ApplyRequest_Settings{Settings: doc.Settings}})
 	}
 	for _, pool := range doc.Pools {
-		reqs = append(reqs, &doproxyv1.ApplyRequest{Object: &doproxyv1.ApplyRequest_Pool{Pool: pool}})
+		reqs = append(reqs, &doproxyv1.ApplyRequest{
+			Object: &doproxyv1.ApplyRequest_Pool{Pool: pool}, AllowEmpty: doc.Sources.AllowsEmpty(api.ID(pool.GetName())),
+		})
 	}
 	return reqs
 }

@@ -57,6 +57,9 @@ func (c *conversion) backends(ctx context.Context, lb *godo.LoadBalancer) (all [
 	for i := range all {
 		b := &all[i]
 		b.Access = access
+		if b.TCPPort != 0 && len(access) == 0 { // the port is public already, which a new pool has to say
+			b.Access = []inventory.AccessRule{{Allow: []string{"0.0.0.0/0", "::/0"}}}
+		}
 		if lb.Algorithm == "least_connections" {
 			b.Balance = "leastconn"
 		}

@@ -75,9 +75,6 @@ func (a *App) Check(name string) (warnings []string) {
 
 	for i := range document.Pools {
 		for _, c := range conflict.FindInContainer(&document.Pools[i].PoolSpec) {
-			if c.IsLocalData() { // Detect has warned of it
-				continue
-			}
 			warnings = append(warnings, "pool "+c.Pool+": "+c.Field+": "+c.Text())
 		}
 	}

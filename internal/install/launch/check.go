@@ -10,6 +10,7 @@ import (
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/internal/cli"
 	"github.com/doproxy/doproxy/internal/remote/provision"
+	"github.com/doproxy/doproxy/inventory"
 )
 
 // checkNotExisting rejects a launch that would begin a cluster although the account has one of this name, which the folder at path does
@@ -116,14 +117,16 @@ func (pl *planner) checkMachineTemplate(ctx context.Context) error {
 // up for, is a warning.
 func (pl *planner) checkPoolTemplates(ctx context.Context) error {
 	var errs []error
+	var checked []*inventory.Pool
 	for i := range pl.shared.Pools {
 		pool := &pl.shared.Pools[i]
-		if pool.Members != nil {
-			continue
-		}
 		spec, err := pl.checkContainer(ctx, pool.PoolSpec)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("pool %s: %w", pool.Name, err))
+			continue
+		}
+		checked = append(checked, spec)
+		if pool.Members != nil {
 			continue
 		}
 		faults, err := pl.account.CheckTemplate(ctx, spec.Template)
@@ -142,7 +145,7 @@ func (pl *planner) checkPoolTemplates(ctx context.Context) error {
 	if len(errs) > 0 {
 		return &cli.Failure{Op: op, Err: errors.Join(errs...), Exit: cli.ExitRefused}
 	}
-	return nil
+	return pl.checkRisks(checked)
 }
 
 // checkIdentity rejects a launch that would take another cluster's resources for its own.

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/doproxy/doproxy/internal/model/conflict"
+	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/routing"
 	"github.com/doproxy/doproxy/inventory"
@@ -13,15 +14,11 @@ import (
 // checkConflicts reports the settings of a new cluster's file that cannot work together, as `doproxy apply` would.
 func (pl *planner) checkConflicts(file string) error {
 	st := &inventory.State{Settings: &pl.shared.Settings}
-	var empty []conflict.Conflict
 	for _, p := range pl.shared.Pools {
 		st.Pools.Set(p.Name, &inventory.Pool{PoolSpec: p.PoolSpec, Desired: p.Desired})
-		if !p.DesiredSet {
-			empty = append(empty, conflict.FindEmpty(&p.PoolSpec)...)
-		}
 	}
 	var fatal []string
-	for _, c := range slices.Concat(conflict.Find(st), empty, findInheritedPorts(st), findCatchAlls(st)) {
+	for _, c := range slices.Concat(conflict.Find(st), findInheritedPorts(st), findCatchAlls(st)) {
 		if c.IsFatal {
 			fatal = append(fatal, describeConflict(c))
 		} else {
@@ -32,6 +29,26 @@ func (pl *planner) checkConflicts(file string) error {
 		return misused(file + ": " + strings.Join(fatal, "; ") + "; nothing was changed")
 	}
 	return nil
+}
+
+// checkRisks rejects a new cluster's pools as `doproxy apply` would. They are the file's, in its order, with their images' volumes.
+func (pl *planner) checkRisks(pools []*inventory.Pool) error {
+	if pl.backup != nil || pl.folder.read().UID != "" { // a recovery asks for nothing new
+		return nil
+	}
+	empty, sources := inventory.NewState(), pl.shared.Sources
+	after := conflict.StateAfter(empty, &pl.shared.Settings, pools)
+
+	var risks []conflict.Conflict
+	for i, p := range pools {
+		hasSize := pl.shared.Pools[i].DesiredSet || sources.AllowsEmpty(p.Name)
+		asked := conflict.Request{Pool: p, HasSize: hasSize, HasMode: sources.HasMode(p.Name)}
+		risks = append(risks, conflict.FindNewRisks(empty, after, asked)...)
+	}
+	if len(risks) == 0 {
+		return nil
+	}
+	return misused(pl.file + ": " + strings.Join(lists.Map(risks, describeConflict), "; ") + "; nothing was changed")
 }
 
 // findInheritedPorts checks each linked pool's own port against the variables that it will get from its source.

@@ -17,7 +17,7 @@ func TestLaunchWarnsAsApplyDoes(t *testing.T) {
 	const secure = "backend: {hosts: [shop.example.com], https_only: true}"
 	for fields, want := range map[string]string{
 		secure: "pool web: backend.https_only",
-		"autoscaling: {metrics: [{type: cpu, target: 80}]}": "pool web: template.monitoring",
+		"autoscaling: {mode: on, metrics: [{type: cpu, target: 80}]}": "pool web: template.monitoring",
 	} {
 		if _, errs := w.must("--dry-run", w.file(poolFile(fields))); !strings.Contains(errs, want) {
 			t.Errorf("want %q in\n%s", want, errs)

@@ -24,16 +24,15 @@ func (w *spec) placeContainerPools() {
 	}
 }
 
-// checkContainer looks up a pool's image as the cluster will, warns of its volumes, and returns the pool with its defaults.
-func (pl *planner) checkContainer(ctx context.Context, pool inventory.PoolSpec) (inventory.PoolSpec, error) {
+// checkContainer looks up a pool's image as the cluster will, and returns the pool with its defaults and volumes.
+func (pl *planner) checkContainer(ctx context.Context, pool inventory.PoolSpec) (*inventory.Pool, error) {
 	from := pool.Template.Source()
 	isSource := func(p config.Pool) bool { return p.Name == from && release.CanShare(&p.Template) }
 	if from != "" && !slices.ContainsFunc(pl.shared.Pools, isSource) {
-		return pool, fmt.Errorf("template.container.from: %q must name another pool of the file that has its own image", from)
+		return nil, fmt.Errorf("template.container.from: %q must name another pool of the file that has its own image", from)
 	}
 	transport := registry.NewTransport(pl.ssh.dial)
 	defer transport.CloseIdleConnections()
 	pool, image, err := registry.Preview(ctx, transport, pool, pl.template.Region)
-	pl.warnOf(conflict.FindVolumes(pool.Name, image.Volumes)...)
-	return pool, err
+	return &inventory.Pool{PoolSpec: pool, Volumes: conflict.LastingVolumes(image.Digest, image.Volumes)}, err
 }

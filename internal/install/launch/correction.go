@@ -57,7 +57,7 @@ func (pl *planner) planCorrection(ctx context.Context, q *request, p *plan) erro
 	err := errors.New("no load balancer reported its status")
 	if member, s := pl.ssh.anyMember(ctx, p.keep); member != nil {
 		defer member.Close()
-		pl.correction, err = pl.comparePools(ctx, member, s, pl.shared.Pools)
+		pl.correction, err = pl.comparePools(ctx, member, s, pl.shared)
 		if err == nil {
 			return nil
 		}
@@ -74,8 +74,9 @@ func (pl *planner) planCorrection(ctx context.Context, q *request, p *plan) erro
 }
 
 // comparePools finds what the file's pools would change in a cluster with the status s.
-func (in *invocation) comparePools(ctx context.Context, member dialer, s *pb.GetStatusResponse, pools []config.Pool) (correction, error) {
+func (in *invocation) comparePools(ctx context.Context, member dialer, s *pb.GetStatusResponse, file *config.Shared) (correction, error) {
 	var c correction
+	pools := file.Pools
 	first := in.folder.read().Unfinished
 	stored := map[string]*pb.Pool{}
 	for _, p := range s.GetPools() {
@@ -96,12 +97,11 @@ func (in *invocation) comparePools(ctx context.Context, member dialer, s *pb.Get
 			continue
 		}
 		c.retries = c.retries || hasChecks(stored[pool.Name])
-		m := api.SpecToProto(pool.PoolSpec)
-		if pool.DesiredSet {
-			m.Desired = new(int32(pool.Desired))
-		}
 		// A staged backend would be judged by droplets that serve, and there are none.
-		c.requests = append(c.requests, &pb.ApplyRequest{Object: &pb.ApplyRequest_Pool{Pool: m}, Etag: stored[pool.Name].GetEtag(), AtOnce: true})
+		c.requests = append(c.requests, &pb.ApplyRequest{
+			Object: &pb.ApplyRequest_Pool{Pool: file.Sources.Message(&pool)}, Etag: stored[pool.Name].GetEtag(), AtOnce: true,
+			AllowEmpty: file.Sources.AllowsEmpty(pool.Name),
+		})
 	}
 
 	results, err := applyPools(ctx, member, c.requests, true)

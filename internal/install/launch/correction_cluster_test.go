@@ -82,7 +82,7 @@ func (l *firstLaunch) compare() correction {
 	l.T().Helper()
 	shared, err := config.LoadShared(l.in.file)
 	l.check(err)
-	c, err := l.in.comparePools(l.Context(), l.Nodes[0], statusOf(l.Context(), l.Nodes[0]), shared.Pools)
+	c, err := l.in.comparePools(l.Context(), l.Nodes[0], statusOf(l.Context(), l.Nodes[0]), shared)
 	l.check(err)
 	return c
 }

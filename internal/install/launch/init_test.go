@@ -35,12 +35,12 @@ func TestLaunchAcceptsFileOfInit(t *testing.T) {
 	}
 }
 
-func TestLaunchWarnsOfEmptyPool(t *testing.T) {
+func TestLaunchRejectsPoolWithoutSize(t *testing.T) {
 	w := newWorld(t, dosim.Options{})
-	for size, want := range map[string]bool{"max: 5": true, "min: 1": false, "desired: 0": false} {
-		_, errs := w.must("--dry-run", w.file(strings.Replace(poolFile("backend: {}"), "min: 1", size, 1)))
-		if got := strings.Contains(errs, "pool web: min: 0 (the default) creates no droplets"); got != want {
-			t.Errorf("%s: warned is %t, want %t: %s", size, got, want, errs)
+	for size, want := range map[string]bool{"max: 5": true, "min: 1": false, "min: 0": false, "desired: 0": false} {
+		_, errs, code := w.run(t.Context(), "--dry-run", w.file(strings.Replace(poolFile("backend: {}"), "min: 1", size, 1)))
+		if got := code != 0 && strings.Contains(errs, "pool web: min: the default of 0 creates no droplets"); got != want {
+			t.Errorf("%s: rejected is %t, want %t: %s", size, got, want, errs)
 		}
 	}
 }

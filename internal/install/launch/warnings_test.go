@@ -28,7 +28,6 @@ func TestWarningsPrecedeThePurchase(t *testing.T) {
 	server := httptest.NewServer(images)
 	defer server.Close()
 	w.registry = server.Listener.Addr().String()
-	images.Push(w.registry+"/web", registrysim.Image{Volumes: []string{"/data"}})
 	file := w.file("pools:\n- {name: web, min: 1, template: {region: nyc3, container: {image: '" + w.registry + "/web', port: 80, " +
 		"secrets: {PORT: '31337'}, command: [serve, $PORT]}}}\n" +
 		"- {name: admin, min: 1, template: {container: {from: web, port: 81}}}")
@@ -36,7 +35,6 @@ func TestWarningsPrecedeThePurchase(t *testing.T) {
 	_, previewed := w.must("--region", "fra1", "--dry-run", file)
 	unconfirmed := w.refuses(cli.ExitUsage, []string{"--region", "fra1", file})
 	for _, errs := range []string{previewed, unconfirmed} {
-		checkCount(t, errs, `"/data" is not kept`, 1)
 		checkCount(t, errs, "nyc3 is unreachable from the load balancers in fra1", 1)
 		checkCount(t, errs, "PORT differs from port 80", 1)
 		checkCount(t, errs, "PORT differs from port 81", 1)
@@ -44,6 +42,33 @@ func TestWarningsPrecedeThePurchase(t *testing.T) {
 		checkCount(t, errs, "`worker: true`", 1)
 		checkCount(t, errs, "31337", 0)
 	}
+}
+
+func TestRisksPrecedeThePurchase(t *testing.T) {
+	w, images := newWorld(t, dosim.Options{}), registrysim.New(80)
+	server := httptest.NewServer(images)
+	defer server.Close()
+	w.registry = server.Listener.Addr().String()
+	images.Push(w.registry+"/web", registrysim.Image{Volumes: []string{"/data"}})
+	container := "template: {region: nyc3, container: {image: '" + w.registry + "/web'"
+	login := "backend: {hosts: [a.example.com], access: [{basic_auth: {a: '$2y$05$" + strings.Repeat("a", 53) + "'}}]}"
+
+	for file, fix := range map[string]string{
+		"pools: [{name: web, min: 1, " + container + "}}}]":                                      "ephemeral_data: true",
+		"pools: [{name: web, ephemeral_data: true, " + container + "}}}]":                        "min: 1",
+		"pools: [{name: web, min: 1, " + container + ", env: {A: b}, secrets: {A: hunter22}}}}]": "a secret overrides A",
+		poolFile("backend: {tcp_port: 6379}"):                                                    "access: [{allow:",
+		poolFile(login):                                                                          "plain_http: [a.example.com]",
+		poolFile("autoscaling: {requests_per_second: 2}"):                                        "mode: on",
+	} {
+		w.refuses(cli.ExitUsage, []string{"--yes", w.file(file)}, fix)
+	}
+	if droplets, err := w.sim.Droplets(t.Context()); err != nil || len(droplets) > 0 {
+		t.Errorf("%d droplets were created: %v", len(droplets), err)
+	}
+
+	w.must("--dry-run", w.file("pools: [{name: web, min: 0, ephemeral_data: true, "+container+"}}}]"))
+	w.must("--dry-run", w.file(poolFile(login)+"ingress: {https: {}}"))
 }
 
 func TestPoolInAnotherVPC(t *testing.T) {

@@ -16,7 +16,8 @@ import (
 //test:tier full
 //test:schedule background
 func TestRerunBringsBackNoCredential(t *testing.T) {
-	first := `pools:
+	first := `ingress: {trusted_proxies: [192.0.2.99]}
+pools:
 - name: shop
   min: 1
   backend: {hosts: [shop.test], access: [{path: /admin, basic_auth: {user0: '$2y$04$` + strings.Repeat("a", 53) + `'}}]}

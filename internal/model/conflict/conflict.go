@@ -3,6 +3,7 @@
 package conflict
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -71,6 +72,17 @@ func FindAfter(current, st *inventory.State) []Conflict {
 	f.checkRedirectLoops()
 	f.checkMatcherCount(names)
 	return f.found
+}
+
+// StateAfter returns what this package reads of a state after a change. Nil settings keep the stored ones.
+func StateAfter(st *inventory.State, settings *inventory.Settings, pools []*inventory.Pool) *inventory.State {
+	after := &inventory.State{
+		Pools: st.Pools, Settings: cmp.Or(settings, st.Settings), Nodes: st.Nodes, Members: st.Members, SiteCertificates: st.SiteCertificates,
+	}
+	for _, p := range pools {
+		after.Pools.Set(p.Name, p)
+	}
+	return after
 }
 
 type finder struct {

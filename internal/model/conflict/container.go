@@ -18,7 +18,7 @@ func FindInContainer(p *inventory.PoolSpec) []Conflict {
 	if c == nil {
 		return nil
 	}
-	return slices.Concat(findShellSyntax(p.Name, c), FindSecondPort(p.Name, c), findSQLite(p.Name, c))
+	return slices.Concat(findShellSyntax(p.Name, c), FindSecondPort(p.Name, c))
 }
 
 // FindSecondPort returns the conflict of a container whose variable PORT is not the port that its droplet publishes. It cannot judge an
@@ -49,14 +49,11 @@ func FindSecondPort(pool string, c *inventory.Container) []Conflict {
 		"differs from port %d, so an application that listens on PORT gets no requests: make them equal, or %s", c.Port, fix)}}
 }
 
-const notKept = "is not kept: each droplet has its own copy, which is lost at every restart and deploy. " +
+const notKept = "is not kept: each droplet has its own copy, which is lost when the droplet is replaced, as at every deploy. " +
 	"Keep data in a managed database, and uploads in object storage such as Spaces"
 
 // LocalData explains what happens to data on a container's disk. what is the subject of the sentence, such as "the SQLite database".
 func LocalData(what string) string { return what + " " + notKept }
-
-// IsLocalData reports whether a conflict is about data on a container's disk.
-func (c Conflict) IsLocalData() bool { return c.Message == notKept }
 
 var sqliteValue = regexp.MustCompile(`^sqlite3?($|[:+])|\.sqlite3?($|\?)|^file:.*\.db\b`)
 
@@ -65,38 +62,19 @@ func IsSQLite(value string) bool {
 	return sqliteValue.MatchString(value) && !strings.Contains(value, ":memory:")
 }
 
-func findSQLite(pool string, c *inventory.Container) []Conflict {
-	if c.From != "" { // its source gets the warning
-		return nil
-	}
-	for name, value := range lists.ByKey(c.Env) {
-		if IsSQLite(value) {
-			return []Conflict{{Pool: pool, Field: "template.container.env", Value: "the SQLite database of " + name, Message: notKept}}
-		}
-	}
-	return nil
-}
-
 var scratchPath = regexp.MustCompile(`^(/var)?/(run|tmp|log|cache)(/|$)|^/(dev|sys)/|(^|/)(tmp|temp|logs?|\.?cache|node_modules)$`)
 
 // IsScratch reports whether a directory is for files that nobody expects to last, such as caches and sockets.
 func IsScratch(directory string) bool { return scratchPath.MatchString(path.Clean(directory)) }
 
-// FindVolumes returns the conflict of an image that declares volumes for lasting data.
-func FindVolumes(pool string, paths []string) []Conflict {
-	const maxShown = 5 // the paths come from a registry
+// LastingVolumes returns the volumes of an image that are for lasting data, or nil. It shortens them, because they come from a registry.
+func LastingVolumes(digest string, paths []string) *inventory.ImageVolumes {
+	const maxPaths = 5
 	lasting := slices.DeleteFunc(slices.Clone(paths), IsScratch)
 	if len(lasting) == 0 {
 		return nil
 	}
 
-	var shown []string
-	for _, directory := range lasting[:min(len(lasting), maxShown)] {
-		shown = append(shown, fmt.Sprintf("%.100q", directory))
-	}
-	if len(lasting) > maxShown {
-		shown = append(shown, "…")
-	}
-	value := "the data in VOLUME " + strings.Join(shown, ", ")
-	return []Conflict{{Pool: pool, Field: "template.container.image", Value: value, Message: notKept}}
+	shorten := func(directory string) string { return fmt.Sprintf("%.100s", directory) }
+	return &inventory.ImageVolumes{Digest: digest, Paths: lists.Map(lasting[:min(len(lasting), maxPaths)], shorten)}
 }

@@ -20,16 +20,6 @@ func (f *finder) checkMonitoring(p *inventory.Pool) {
 	}
 }
 
-// FindEmpty returns the conflict of a new pool that will have no droplets, given that its request does not set the size. It is not part of
-// Find, because an existing pool may have been scaled to zero on purpose.
-func FindEmpty(p *inventory.PoolSpec) []Conflict {
-	if p.Min > 0 || p.Members != nil || p.Autoscaling.ChangesSize() {
-		return nil
-	}
-	return []Conflict{{Pool: p.Name, Field: "min", Value: "0", Message: "(the default) creates no droplets, so the pool will run nothing: " +
-		"set min to 1 or more, or set desired to 0 if that is intended"}}
-}
-
 var ecrHost = regexp.MustCompile(`^\d{12}\.dkr[.-]ecr|^public\.ecr\.aws$`)
 
 // checkRegistry finds a registry that has no lasting passwords.

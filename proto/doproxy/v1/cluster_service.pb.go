@@ -1858,8 +1858,11 @@ type ApplyRequest struct {
 	// droplets that run another release. Its outcome "complete" therefore does not show that requests
 	// succeed. What is stored does not depend on this field, so a bad change is still rolled back.
 	AwaitServingOnly bool `protobuf:"varint,26,opt,name=await_serving_only,json=awaitServingOnly,proto3" json:"await_serving_only,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// A new pool may have no droplets although desired is unset, as if its file says "min: 0".
+	// Unlike a desired of 0, this does not shrink a pool that exists.
+	AllowEmpty    bool `protobuf:"varint,130,opt,name=allow_empty,json=allowEmpty,proto3" json:"allow_empty,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ApplyRequest) Reset() {
@@ -1990,6 +1993,13 @@ func (x *ApplyRequest) GetRestoredMaintenance() *ManualMaintenance {
 func (x *ApplyRequest) GetAwaitServingOnly() bool {
 	if x != nil {
 		return x.AwaitServingOnly
+	}
+	return false
+}
+
+func (x *ApplyRequest) GetAllowEmpty() bool {
+	if x != nil {
+		return x.AllowEmpty
 	}
 	return false
 }
@@ -3712,7 +3722,7 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\x06filter\x18\x03 \x01(\v2\x17.doproxy.v1.EventFilterB\x03\xe0A\x01R\x06filter\"X\n" +
 	"\x13WatchEventsResponse\x12)\n" +
 	"\x06events\x18\x01 \x03(\v2\x11.doproxy.v1.EventR\x06events\x12\x16\n" +
-	"\x06missed\x18\x02 \x01(\x03R\x06missed\"\xc7\x04\n" +
+	"\x06missed\x18\x02 \x01(\x03R\x06missed\"\xee\x04\n" +
 	"\fApplyRequest\x12&\n" +
 	"\x04pool\x18\x01 \x01(\v2\x10.doproxy.v1.PoolH\x00R\x04pool\x122\n" +
 	"\bsettings\x18\x02 \x01(\v2\x14.doproxy.v1.SettingsH\x00R\bsettings\x12\x17\n" +
@@ -3730,7 +3740,9 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x18 \x01(\tB\x03\xe0A\x01R\trequestId\x12U\n" +
 	"\x14restored_maintenance\x18\x19 \x01(\v2\x1d.doproxy.v1.ManualMaintenanceB\x03\xe0A\x01R\x13restoredMaintenance\x121\n" +
-	"\x12await_serving_only\x18\x1a \x01(\bB\x03\xe0A\x01R\x10awaitServingOnlyB\b\n" +
+	"\x12await_serving_only\x18\x1a \x01(\bB\x03\xe0A\x01R\x10awaitServingOnly\x12%\n" +
+	"\vallow_empty\x18\x82\x01 \x01(\bB\x03\xe0A\x01R\n" +
+	"allowEmptyB\b\n" +
 	"\x06object\"\x83\x02\n" +
 	"\rApplyResponse\x12,\n" +
 	"\x04pool\x18\x01 \x01(\v2\x16.doproxy.v1.PoolChangeH\x00R\x04pool\x128\n" +

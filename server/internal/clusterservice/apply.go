@@ -112,6 +112,9 @@ func (s *Service) validateApply(ctx context.Context, st *inventory.State, a appl
 	if err != nil {
 		return all, nil, err
 	}
+	if err := s.Editor.CheckRisks(ctx, st, a.pools, all.pools); err != nil {
+		return all, nil, err
+	}
 	unreported := *found // WarnAll reports some conflicts only once
 	found.WarnAll(all.responses)
 	return all, &unreported, s.checkProjects(ctx, st, settings, all.pools)
@@ -237,9 +240,6 @@ func (s *Service) decideApply(ctx context.Context, st *inventory.State, a applyR
 		p := st.Pools.Get(next.Name)
 		response, event := edit.DescribeChange(st, p, next)
 		response.Pool.Warnings = append(warning.ForPoolChange(st, settings, p, next), a.pools[i].Result.Warnings...)
-		if p == nil && !a.pools[i].HasDesired() {
-			response.Pool.Warnings = append(response.Pool.Warnings, warning.ForNewPool(next)...)
-		}
 		if err := s.warnOfFile(ctx, st, a.pools[i], next, plan.pools, response); err != nil {
 			return d, err
 		}

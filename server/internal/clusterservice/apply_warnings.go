@@ -3,6 +3,7 @@ package clusterservice
 import (
 	"context"
 
+	"github.com/doproxy/doproxy/internal/model/conflict"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
@@ -19,7 +20,7 @@ func (s *Service) warnOfFile(ctx context.Context, st *inventory.State, w *edit.P
 	before, caller := st.Pools.Get(next.Name), auth.FromContext(ctx).Name
 	add := func(found []*pb.PoolWarning) { response.Pool.Warnings = append(response.Pool.Warnings, found...) }
 	if w.Deploy != nil {
-		add(warning.ForNewlyOverriddenEnv(before, next))
+		add(warning.ForNewRisks(st, next))
 		return nil
 	}
 
@@ -29,7 +30,7 @@ func (s *Service) warnOfFile(ctx context.Context, st *inventory.State, w *edit.P
 	}
 	add(warning.ForPlainSecrets(before, next))
 	add(warning.ForEndedMaintenance(caller, before, next))
-	add(warning.ForOverriddenEnv(next))
+	add(warning.ForRisks(conflict.StateAfter(st, w.Settings, planned), next))
 	response.Notes = append(response.Notes, warning.NoteHeldRedirect(st, next, planned)...)
 	if !w.HasDesired() {
 		add(warning.ForLowerMin(before, next, func() inventory.MicroDollars { return view.SteadyCost(st, next) }))

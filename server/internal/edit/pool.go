@@ -37,6 +37,8 @@ type PoolRequest struct {
 	releaser.Request
 
 	desired *int // nil keeps the current size
+	// allowsEmpty lets a new pool start without droplets, and hasMode means that the request names autoscaling.mode.
+	allowsEmpty, hasMode bool
 	// IsInitial ignores desired if the pool exists and autoscales.
 	IsInitial bool
 	// ETag must match the pool's, unless it is empty. With OrSame, a mismatch is allowed if the request changes nothing.
@@ -75,12 +77,14 @@ func FromApply(v *api.Violations, req *pb.ApplyRequest, lookups releaser.Lookups
 	w.OrSame = true
 	w.IsInitial = true
 	w.AtOnce = req.GetAtOnce()
+	w.allowsEmpty = req.GetAllowEmpty()
 	w.AwaitsServingOnly = req.GetAwaitServingOnly()
 	return w
 }
 
 func newPoolRequest(m *pb.Pool, request releaser.Request) *PoolRequest {
 	w := &PoolRequest{Request: request}
+	w.hasMode = m.GetAutoscaling().GetMode() != pb.AutoscalingMode_AUTOSCALING_MODE_UNSPECIFIED
 	if m != nil && m.Desired != nil && request.Deploy == nil {
 		w.desired = new(int(m.GetDesired()))
 	}

@@ -43,23 +43,14 @@ func (s *Service) UpdatePool(ctx context.Context, req *pb.UpdatePoolRequest) (*p
 		if err != nil {
 			return d, err
 		}
-		after := edit.ClaimsOf(st.Pools)
-		after.Replace(st.Pools, next.PoolSpec)
-		var v api.Violations
-		edit.CheckClaims(&v, after, next.PoolSpec, wanted.Prefix)
-		if err := v.Err(); err != nil {
-			return d, err
-		}
-		if err := s.Store.CheckCapacity(st, d.Txn.Ops); err != nil {
-			return d, err
-		}
-		d.Result = view.PoolSummary(st, next)
-		d.Result.Warnings = append(warning.ForPoolChange(st, st.Settings, st.Pools.Get(name), next), wanted.Result.Warnings...)
-		s.Editor.WarnOfReroutes([]*pb.Pool{d.Result}, st, next)
-		found, err := warning.FindConflicts(ctx, st, nil, []*inventory.Pool{next}, func(string) string { return wanted.Prefix })
+		found, err := s.checkPlanned(ctx, st, wanted, next, d.Txn.Ops)
 		if err != nil {
 			return d, err
 		}
+		d.Result = view.PoolSummary(st, next)
+		d.Result.Warnings = slices.Concat(warning.ForPoolChange(st, st.Settings, st.Pools.Get(name), next), wanted.Result.Warnings,
+			warning.ForNewRisks(st, next))
+		s.Editor.WarnOfReroutes([]*pb.Pool{d.Result}, st, next)
 		found.WarnPool(d.Result)
 		changed, d.Event = edit.DescribeChange(st, st.Pools.Get(name), next)
 		if m.DryRun {
@@ -78,6 +69,28 @@ func (s *Service) UpdatePool(ctx context.Context, req *pb.UpdatePoolRequest) (*p
 		s.Editor.RestartDeadlines(ctx, name)
 	}
 	return out.Result, err
+}
+
+// checkPlanned validates the pool that an update would store, and returns its conflicts.
+func (s *Service) checkPlanned(ctx context.Context, st *inventory.State, w *edit.PoolRequest, next *inventory.Pool, ops []inventory.Op,
+) (*warning.Conflicts, error) {
+	after := edit.ClaimsOf(st.Pools)
+	after.Replace(st.Pools, next.PoolSpec)
+	var v api.Violations
+	edit.CheckClaims(&v, after, next.PoolSpec, w.Prefix)
+	if err := v.Err(); err != nil {
+		return nil, err
+	}
+	if err := s.Store.CheckCapacity(st, ops); err != nil {
+		return nil, err
+	}
+
+	planned := []*inventory.Pool{next}
+	found, err := warning.FindConflicts(ctx, st, nil, planned, func(string) string { return w.Prefix })
+	if err != nil {
+		return nil, err
+	}
+	return found, s.Editor.CheckRisks(ctx, st, []*edit.PoolRequest{w}, planned)
 }
 
 // asksForStagedField reports whether an update sets or clears a backend option that one node tries first, even to its stored value.

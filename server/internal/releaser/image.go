@@ -14,6 +14,7 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/container/registry"
 	"github.com/doproxy/doproxy/internal/keyring/secrets"
+	"github.com/doproxy/doproxy/internal/model/conflict"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/server/internal/apierror"
 )
@@ -61,7 +62,7 @@ func (r *Releaser) completeContainer(ctx context.Context, st *inventory.State, p
 				w.Lookups[key] = sync.OnceValues(func() (registry.Image, error) { return registry.Lookup(ctx, r.Registry, c) })
 			}
 			image, err := w.Lookups[key]()
-			w.volumes = image.Volumes
+			w.volumes = conflict.LastingVolumes(image.Digest, image.Volumes)
 			return image, err
 		},
 	}.Complete(w.Spec)

@@ -3,6 +3,7 @@
 package releaser
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -52,7 +53,7 @@ type Request struct {
 	// After names the pool that must release the same image first.
 	After string
 
-	volumes []string // of the image, if Resolve has looked it up
+	volumes *inventory.ImageVolumes // of the image, if Resolve has looked it up
 }
 
 // IsRestore reports whether the pool comes from a backup.
@@ -113,6 +114,7 @@ func (r *Releaser) resolveSpec(ctx context.Context, st *inventory.State, p *inve
 		*w = asked
 		err = r.complete(ctx, st, serving, w, new(inventory.Txn)) // tx already has the key of new secrets
 	}
+	res.volumes = w.volumes
 	res.warnOfUnfinishedSecrets(st, p, w.Spec.Template.Container)
 	res.warnOfUnverified(st, p, w)
 	r.warnOfContainer(ctx, st, w, &res)
@@ -138,22 +140,24 @@ type Result struct {
 	after     string
 	withdrawn []inventory.Withdrawal
 	reverted  []string
+	volumes   *inventory.ImageVolumes // nil keeps the stored ones
 }
 
 func (res *Result) warnf(field, format string, args ...any) {
 	res.Warnings = append(res.Warnings, &pb.PoolWarning{Field: "template.container." + field, Message: fmt.Sprintf(format, args...)})
 }
 
-// warnOfContainer adds the conflicts that a stored pool does not show, because they are in its image or in an encrypted secret.
+// warnOfContainer adds the conflicts that a stored pool does not show, because they are in an encrypted secret.
 func (r *Releaser) warnOfContainer(ctx context.Context, st *inventory.State, w *Request, res *Result) {
 	c := w.Spec.Template.Container
-	found := conflict.FindVolumes(w.Spec.Name, w.volumes)
-	if c != nil && c.Secrets["PORT"] != "" {
-		if plain, err := r.Secrets.Open(ctx, st, w.Spec.Name, c); err == nil { // lost secrets block nothing
-			found = append(found, conflict.FindSecondPort(w.Spec.Name, plain)...)
-		}
+	if c == nil || c.Secrets["PORT"] == "" {
+		return
 	}
-	for _, x := range found {
+	plain, err := r.Secrets.Open(ctx, st, w.Spec.Name, c)
+	if err != nil { // lost secrets block nothing
+		return
+	}
+	for _, x := range conflict.FindSecondPort(w.Spec.Name, plain) {
 		res.Warnings = append(res.Warnings, &pb.PoolWarning{Field: x.Field, Message: x.Text()})
 	}
 }
@@ -182,6 +186,7 @@ func (res *Result) AddTo(next *inventory.Pool) {
 	next.Withdrawn = res.withdrawn
 	next.RevertedSecrets = res.reverted
 	next.ReplacedSecrets = nil
+	next.Volumes = cmp.Or(res.volumes, next.Volumes)
 	if res.after != "" {
 		next.Awaits = inventory.AwaitedRelease{Pool: res.after, Digest: next.Template.Container.Digest}
 	}

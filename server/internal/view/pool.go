@@ -77,7 +77,7 @@ func (b *Builder) SetStatus(m *pb.Pool, st *inventory.State, p *inventory.Pool) 
 	m.SteadyCostHourlyMicros = new(int64(SteadyCost(st, p)))
 	m.MaxConnectionsTotal = int64(p.Backend.MaxConn) * int64(st.Nodes.Len())
 	m.ActiveRollout = b.ActiveRollout(st, p)
-	m.Warnings = warning.ForPool(st, p)
+	m.Warnings = append(warning.ForPool(st, p), warning.ForRisks(st, p)...)
 	if p.Autoscaling.IsActive() {
 		m.ScalingDecision = api.LastDecisionToProto(st.Autoscalers.Get(p.Name))
 	}

@@ -22,12 +22,12 @@ func exposures(before, after *inventory.State) (all []conflict.Conflict) {
 	}
 	for _, name := range slices.Sorted(after.Pools.Keys()) {
 		old, p := before.Pools.Get(name), after.Pools.Get(name)
-		if access.IsPublicPort(p) && (old == nil || old.Backend.TCPPort != p.Backend.TCPPort || !before.Settings.ManagesFirewalls()) {
+		if access.IsPublicPort(p) && !before.Settings.ManagesFirewalls() && old != nil {
 			all = append(all, conflict.Conflict{
 				Pool: name, Field: "backend.tcp_port", Value: fmt.Sprint("port ", p.Backend.TCPPort),
 				Message: "of the load balancers opens to the internet, unless your own firewall rule limits it. To keep it private, " +
 					"set backend.access: [{allow: [NETWORK]}]",
-				IsDisruptive: old != nil && len(old.Backend.Access) > 0,
+				IsDisruptive: len(old.Backend.Access) > 0,
 			})
 		}
 	}

@@ -61,14 +61,6 @@ func FindConflicts(ctx context.Context, st *inventory.State, settings *pb.Settin
 	return found, v.Err()
 }
 
-// ForNewPool warns when a pool whose request does not set its size is created without droplets.
-func ForNewPool(p *inventory.Pool) (all []*pb.PoolWarning) {
-	for _, x := range conflict.FindEmpty(&p.PoolSpec) {
-		all = append(all, &pb.PoolWarning{Field: x.Field, Message: x.Text()})
-	}
-	return all
-}
-
 // next returns the conflicts to report with a pool, or with the settings. The first call also gets those elsewhere.
 func (c *Conflicts) next(pool string) []conflict.Conflict {
 	all := slices.Concat(c.named[pool], c.elsewhere)

@@ -2,47 +2,32 @@ package warning
 
 import (
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
 
-	"google.golang.org/protobuf/proto"
-
+	"github.com/doproxy/doproxy/internal/model/conflict"
+	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// ForOverriddenEnv names the variables of env that have no effect, because a secret has the same name.
-func ForOverriddenEnv(p *inventory.Pool) []*pb.PoolWarning {
-	c := p.Template.Container
-	if c == nil || c.From != "" { // a linked pool's variables are those of its source, which gets the warning
-		return nil
-	}
-
-	var names []string
-	for _, name := range slices.Sorted(maps.Keys(c.Env)) {
-		if _, isSecret := c.Secrets[name]; isSecret {
-			names = append(names, name)
-		}
-	}
-	if len(names) == 0 {
-		return nil
-	}
-
-	return []*pb.PoolWarning{{Field: "template.container.env", Message: fmt.Sprintf(
-		"a secret overrides %s. For env to take effect, run `doproxy secret delete %s %s`",
-		strings.Join(names, ", "), p.Name, strings.Join(names, " "))}}
+// ForRisks names what a pool of a state loses, exposes or sets without effect, and the line that accepts it.
+func ForRisks(st *inventory.State, p *inventory.Pool) []*pb.PoolWarning {
+	return lists.Map(conflict.FindRisks(st, p), riskWarning)
 }
 
-// ForNewlyOverriddenEnv is ForOverriddenEnv unless the pool had the same warning before. before may be nil.
-func ForNewlyOverriddenEnv(before, next *inventory.Pool) []*pb.PoolWarning {
-	all := ForOverriddenEnv(next)
-	isSame := func(a, b *pb.PoolWarning) bool { return proto.Equal(a, b) }
-	if before != nil && slices.EqualFunc(ForOverriddenEnv(before), all, isSame) {
-		return nil
+// ForNewRisks is ForRisks without those that the stored pool has too.
+func ForNewRisks(st *inventory.State, next *inventory.Pool) []*pb.PoolWarning {
+	var known []conflict.Conflict
+	if before := st.Pools.Get(next.Name); before != nil {
+		known = conflict.FindRisks(st, before)
 	}
-	return all
+	all := conflict.FindRisks(conflict.StateAfter(st, nil, []*inventory.Pool{next}), next)
+	return lists.Map(slices.DeleteFunc(all, func(c conflict.Conflict) bool { return slices.Contains(known, c) }), riskWarning)
+}
+
+func riskWarning(c conflict.Conflict) *pb.PoolWarning {
+	return &pb.PoolWarning{Field: c.Field, Message: c.Text()}
 }
 
 // ForLowerMin warns when a lower min leaves a pool without autoscaling at its size. before is nil for a new pool. hourlyCost returns

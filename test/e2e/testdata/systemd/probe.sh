@@ -20,6 +20,7 @@ retry 'curl -ksS -o /dev/null https://127.0.0.1/' && echo "certificate served"
 cat >/tmp/pools.yml <<END
 pools:
   - name: web
+    min: 0
     template: {region: nyc3, size: s-1vcpu-1gb, image: debian-13-x64}
     rollout: {canary: {}}
 END
