@@ -53,7 +53,7 @@ func TestApplyNamesOverriddenVariables(t *testing.T) {
 	runDeployTest(t, agenttest.Options{}, func(d deployTest) {
 		d.Doproxy("apply", "-f", d.file("shop:v1, secrets: {MODE: sandbox, KEY: hunter22}"))
 		moved := d.file("shop:v1, env: {MODE: live, OTHER: x}")
-		d.expect(0, "run `doproxy secret delete web MODE`", "apply", "-f", moved)
+		d.expect(2, "run `doproxy secret delete web MODE`", "apply", "-f", moved)
 		d.Doproxy("secret", "delete", "web", "MODE")
 		d.expectWithout("secret delete", "apply", "-f", moved)
 	})
