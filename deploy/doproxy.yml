@@ -182,8 +182,8 @@ token_file: /etc/doproxy/token
 #  trusted_proxies: [203.0.113.0/24]
 #  # Proxies that send the PROXY protocol.
 #  proxy_protocol: [10.132.0.0/20]
-#  # Remove X-Forwarded-For, X-Real-IP and similar headers that clients send. trusted_proxies implies it.
-#  strip_proxy_headers: false
+#  # Remove X-Forwarded-For, X-Real-IP and similar headers that clients send. trusted_proxies are exempt.
+#  strip_proxy_headers: true
 #  # Maximum size of request headers, in KiB.
 #  max_header_kib: 15
 #  # Connections that one client may have to each load balancer. 0 is no limit.

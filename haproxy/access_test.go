@@ -115,7 +115,7 @@ func (s *scene) sendHTTP2(method, path string, header http.Header, certificates 
 func TestAccessClientIdentity(t *testing.T) {
 	t.Parallel()
 	p, ca := newScene(t, "site").pools[0], newAuthority(t)
-	p.ingress.ClientCA, p.ingress.StripProxyHeaders, p.ingress.TrustedProxies = ca.pem, true, onlyAddress(pairCDN)
+	p.ingress.ClientCA, p.ingress.StripProxyHeaders, p.ingress.TrustedProxies = ca.pem, new(true), onlyAddress(pairCDN)
 	p.Access = []inventory.AccessRule{
 		{Path: "/api", ClientCertificates: []string{"*"}},
 		{Path: "/either", ClientCertificates: []string{"billing"}, Allow: []string{pairFriend}, Satisfy: "any"},

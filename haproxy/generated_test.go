@@ -137,7 +137,7 @@ func (s *siteRun) try(requests []drawnRequest) {
 
 // load applies the site with a reload, and skips one that apply would reject.
 func (s *siteRun) load() {
-	s.state = &inventory.State{Settings: &inventory.Settings{Ingress: inventory.Ingress{StripProxyHeaders: s.site.StripProxyHeaders}}}
+	s.state = &inventory.State{Settings: &inventory.Settings{Ingress: inventory.Ingress{StripProxyHeaders: &s.site.StripProxyHeaders}}}
 	for _, p := range s.site.Pools {
 		s.addPool(p)
 	}

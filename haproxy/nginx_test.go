@@ -139,7 +139,8 @@ var nginxCases = []nginxCase{
 	},
 	{
 		name: "forwarded addresses", run: seen("/x", "X-Forwarded-For: 203.0.113.1, 203.0.113.2\r\nX-Forwarded-For: 203.0.113.3\r\n", "X-Forwarded-For"),
-		nginx: `200 ["203.0.113.1, 203.0.113.2, 203.0.113.3, 127.0.1.1"]`,
+		nginx:   `200 ["203.0.113.1, 203.0.113.2, 203.0.113.3, 127.0.1.1"]`,
+		doproxy: `200 ["127.0.1.1"]`, because: "A client's own `X-Forwarded-For`",
 	},
 	{
 		name: "underscore in a name", run: seen("/x", "Api_Key: 1\r\n", "Api_Key"),

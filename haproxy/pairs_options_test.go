@@ -270,7 +270,7 @@ var pairOptions = []pairOption{
 		p.equal("the client", fmt.Sprint(seen["X-Real-Ip"], seen["X-Forwarded-For"]), "[kept] ["+pairFriend+", "+pairCDN+"]")
 		p.checkSpoofing()
 	}},
-	{"ingress.strip_proxy_headers", func(p *scenePool) { p.ingress.StripProxyHeaders = true }, (*scenePool).checkSpoofing},
+	{"ingress.strip_proxy_headers", func(p *scenePool) { p.ingress.StripProxyHeaders = new(true) }, (*scenePool).checkSpoofing},
 	{"ingress.proxy_protocol", func(p *scenePool) { p.ingress.ProxyProtocol = onlyAddress(pairBalancer) }, func(p *scenePool) {
 		p.equal("the client", p.ok(pairRequest{isDirect: true}).seen.Get("X-Forwarded-For"), pairFriend)
 	}},

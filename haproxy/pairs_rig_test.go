@@ -91,7 +91,7 @@ func (s *scene) run() {
 	in, cfg := &s.ingress, &s.cfg
 	cfg.Binds = append(cfg.Binds, haproxy.Bind{Address: s.secure, Certificate: must(filepath.Abs("testdata/test.pem"))})
 	cfg.ClientCA, cfg.MaxClientConnections = in.ClientCA, in.MaxConnectionsPerClient
-	cfg.StripProxyHeaders, cfg.MaxHeader = in.StripProxyHeaders, in.MaxHeaderKiB<<10
+	cfg.StripProxyHeaders, cfg.MaxHeader = in.StripsProxyHeaders(), in.MaxHeaderKiB<<10
 	for _, n := range in.TrustedProxies {
 		cfg.TrustedProxies = append(cfg.TrustedProxies, n.Prefix)
 	}

@@ -85,7 +85,7 @@ func TestSpoofedHeaders(t *testing.T) {
 		for _, name := range []string{
 			"X-Real-IP", "Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "x-forwarded-PORT", "X-Forwarded-Prefix", "X_Forwarded_For",
 			"X_Real_IP", "True-Client-IP", "CF-Connecting-IP", "X-Original-URL", "Proxy-Client-IP", "WL-Proxy-Client-IP", "Cf-Pseudo-IPv4",
-			"X-Appengine-User-IP", "X-Remote-Addr", "X-ARR-SSL",
+			"X-Appengine-User-IP", "X-Remote-Addr", "X-ARR-SSL", "X-Forwarded-Client-Cert", "X-SSL-Client-CN", "Client-Cert",
 		} {
 			_, seen := r.mirrored(visit{from: from, lines: name + ": forged\r\nX-Request-Id: 1\r\n"})
 			elements := strings.Split(strings.Join(seen.Values(name), ", "), ", ")

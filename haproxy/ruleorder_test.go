@@ -160,11 +160,10 @@ func TestRulesOfOtherPoolsAreSkipped(t *testing.T) {
 	}
 }
 
-// TestFastPathStripsProxyHeaders: the option leaves hosts on the fast path, and forged headers still do not pass.
+// TestFastPathStripsProxyHeaders: the default leaves hosts on the fast path, and forged headers still do not pass.
 func TestFastPathStripsProxyHeaders(t *testing.T) {
 	t.Parallel()
 	s := newScene(t, "site")
-	s.ingress.StripProxyHeaders = true
 	s.run()
 	forged := visit{from: pairFriend, lines: "X-Forwarded-Host: other.test\r\nX-Forwarded-For: 203.0.113.1\r\nX-Forwarded-Proto: https\r\n"}
 	s.expectExchanges(expect(forged, "200", "> X-Forwarded-Host: ", "> X-Forwarded-For: "+pairFriend, "> X-Forwarded-Proto: http"))

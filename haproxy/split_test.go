@@ -76,6 +76,28 @@ func TestSplit(t *testing.T) {
 	}
 }
 
+func TestOwnersRequestHeadersApplyToTargets(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.serveHandler(mirrorRequest, inventory.Backend{Fall: 1000})
+	blue, green := r.cfg.Backends[0], r.cfg.Backends[0]
+	blue.Name, green.Name = "blue", "green"
+	blue.Hosts, green.Hosts = nil, []string{"green.test"}
+	blue.RequestHeaders = map[string]string{"X-Admin": "", "X-Site": "blue", "X-Pool": "blue"}
+	blue.Options.RequestHeadersFrom = map[string]string{"X-Visitor": "client_ip"}
+	blue.Options.Split = []inventory.SplitTarget{{Pool: "green", Header: "X-Preview: on"}}
+	green.RequestHeaders = map[string]string{"X-Pool": "green"}
+	r.cfg.Backends = []haproxy.Backend{blue, green}
+	r.apply()
+
+	for host, want := range map[string]string{"blue.test": "[] [blue] [green] [127.0.0.20]", "green.test": "[1] [] [green] [own]"} {
+		_, seen := r.mirrored(visit{from: "127.0.0.20", host: host, lines: "X-Preview: on\r\nX-Admin: 1\r\nX-Visitor: own\r\n"})
+		if got := fmt.Sprint(seen["X-Admin"], seen["X-Site"], seen["X-Pool"], seen["X-Visitor"]); got != want {
+			t.Errorf("%s: green got X-Admin, X-Site, X-Pool and X-Visitor %s, want %s", host, got, want)
+		}
+	}
+}
+
 func TestSplitOfRoutes(t *testing.T) {
 	t.Parallel()
 	r := newSplitRig(t, "web", "green")

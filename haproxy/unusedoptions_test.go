@@ -77,6 +77,28 @@ func TestTemplateWarning(t *testing.T) {
 	expect()
 }
 
+func TestTemplateThatPassesProxyHeadersLoads(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.cfg.StripsByDefault = true
+	r.cfg.Backends[0].Servers = []haproxy.Server{newApp(t, "www-1").server(100)}
+	write := r.template(formerTemplate)
+	r.start()
+	r.apply()
+	r.answers("www-1")
+	if got := r.sync.Status(); !got.PassesProxyHeaders {
+		t.Errorf("got %+v, want PassesProxyHeaders", got)
+	}
+
+	write(haproxy.DefaultTemplate() + "# a copy\n")
+	if err := r.sync.Reload(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if got := r.sync.Status(); got.PassesProxyHeaders {
+		t.Errorf("with the rules, got %+v, want no PassesProxyHeaders", got)
+	}
+}
+
 func TestTemplateWarningOfCiphers(t *testing.T) {
 	cfg := newRig(t).cfg
 	cfg.Binds = []haproxy.Bind{{Address: "127.0.0.1:443", Certificate: "/site.pem"}}

@@ -72,8 +72,8 @@ type Ingress struct {
 
 	// TrustedProxies are networks of proxies in front of the load balancers, which are believed what they say of a client.
 	TrustedProxies []Network `json:"trusted_proxies,omitempty" none:"none" check:"network"`
-	// StripProxyHeaders removes the headers with which proxies describe a client. TrustedProxies implies it for all other senders.
-	StripProxyHeaders bool `json:"strip_proxy_headers,omitempty"`
+	// StripProxyHeaders is nil unless the owner has chosen. See StripsProxyHeaders.
+	StripProxyHeaders *bool `json:"strip_proxy_headers,omitempty" none:"true"`
 
 	// ProxyProtocol are networks whose connections begin with a header of the PROXY protocol, which names the client.
 	ProxyProtocol []Network `json:"proxy_protocol,omitempty" none:"none" check:"network"`
@@ -101,6 +101,16 @@ type Ingress struct {
 	HoldDown Duration `json:"hold_down,omitempty" default:"5s" zero:"5s" min:"1ms" max:"24h"`
 	// ClientCA has the PEM certificates of the CAs for AccessRule.ClientCertificates.
 	ClientCA string `json:"client_ca,omitempty" none:"none" check:"client_ca" file:"client_ca_file"`
+}
+
+// StripsProxyHeaders reports whether the headers with which proxies describe a client are removed, unless a trusted proxy sends them.
+func (i *Ingress) StripsProxyHeaders() bool {
+	return i.StripProxyHeaders == nil || *i.StripProxyHeaders || len(i.TrustedProxies) > 0
+}
+
+// StripsByDefault reports whether only the default removes those headers, so that the owner may not expect it.
+func (i *Ingress) StripsByDefault() bool {
+	return i.StripProxyHeaders == nil && len(i.TrustedProxies) == 0
 }
 
 // WithPinnedIPs returns the ingress with these addresses pinned as well, and with every pinned address among its reserved IPs.

@@ -297,6 +297,10 @@ type Node struct {
 	FormerFile string `json:"former_file,omitempty"`
 	// TemplateWarning names the settings that the node's custom HAProxy template ignores.
 	TemplateWarning string `json:"template_warning,omitempty"`
+	// PassesProxyHeaders means that this template lacks the rules that remove proxy headers by default.
+	PassesProxyHeaders bool `json:"passes_proxy_headers,omitempty"`
+	// RequestSource is where most of the node's recent requests came from. It is only measured while Ingress.StripsByDefault.
+	RequestSource RequestSource `json:"request_source,omitempty"`
 
 	// RoutesDue says that the node has not tried yet whether requests get to all pools that have droplets.
 	RoutesDue bool `json:"routes_due,omitempty"`

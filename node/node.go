@@ -98,7 +98,8 @@ func clusterNodes(state *inventory.State) []haproxy.Node {
 // entrance is what of the cluster's settings HAProxy's configuration has.
 type entrance struct {
 	trustedProxies, proxyProtocol []netip.Prefix
-	stripProxyHeaders             bool
+	stripsProxyHeaders            bool
+	stripsByDefault               bool
 	maxHeader                     int
 	https                         *haproxy.HTTPS
 	modernCiphers                 bool
@@ -110,8 +111,8 @@ type entrance struct {
 func entranceOf(state *inventory.State) entrance {
 	in := &state.Settings.Ingress
 	return entrance{
-		prefixes(in.TrustedProxies), prefixes(in.ProxyProtocol), in.StripProxyHeaders, in.MaxHeaderKiB << 10, httpsOf(state),
-		state.UsesModernCiphers(), in.ClientCA,
+		prefixes(in.TrustedProxies), prefixes(in.ProxyProtocol), in.StripProxyHeaders != nil && *in.StripProxyHeaders, in.StripsByDefault(),
+		in.MaxHeaderKiB << 10, httpsOf(state), state.UsesModernCiphers(), in.ClientCA,
 		in.MaxConnectionsPerClient, hostcert.HeldRedirects(state),
 	}
 }
@@ -128,7 +129,8 @@ func (e entrance) set(cfg *haproxy.Config) {
 	cfg.MaxClientConnections = e.maxClientConnections
 	cfg.AbortsOnClose = true
 	cfg.TrustedProxies, cfg.ProxyProtocol, cfg.MaxHeader, cfg.HTTPS = e.trustedProxies, e.proxyProtocol, e.maxHeader, e.https
-	cfg.StripProxyHeaders = e.stripProxyHeaders
+	cfg.StripProxyHeaders = e.stripsProxyHeaders
+	cfg.StripsByDefault = e.stripsByDefault
 	cfg.ModernCiphers = e.modernCiphers
 }
 

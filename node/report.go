@@ -104,6 +104,7 @@ type facts struct {
 	failingDroplets  []string
 	poolErrors       map[string]inventory.ErrorRate
 	uplink           inventory.Uplink
+	requestSource    inventory.RequestSource
 	restartingPeers  map[string]bool
 	// certificates is nil until HAProxy has tried those of the cluster.
 	certificates *certificateReport
@@ -399,6 +400,8 @@ func (r *Reporter) report(state *inventory.State, f *facts, droplets *dropletRep
 	n.Seen, n.InterfaceIPs = droplets.seen, droplets.binds.addresses
 	n.Uplink.Restarting = f.restartingPeers
 	n.RedirectedChecks = droplets.redirects.update(state, f.sample)
+	n.PassesProxyHeaders = status.PassesProxyHeaders
+	n.RequestSource = f.requestSource
 	n.RateLimitedChecks = droplets.limited.update(f.sample)
 	if status.RejectedItems != "" {
 		n.RejectedItems, n.OthersApplied = strings.Fields(status.RejectedItems), inventory.Revision(status.OthersApplied)

@@ -193,6 +193,7 @@ func (a *agent) parts() ([]part, error) {
 		{"peers", a.servePeers},
 		{"watchdog", a.newWatchdog(n.haproxy).Run},
 		{"uplink", a.watchUplink},
+		{"request source", func(ctx context.Context) error { return n.reporter.WatchRequestSource(ctx, n.haproxy) }},
 		{"restarting peers", a.newRestartWatch(n).Run},
 		{"incidents", a.newLedger().Run},
 		{"journal", a.journal.Run},

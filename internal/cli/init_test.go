@@ -68,7 +68,6 @@ pools:
   #       command: [bin/jobs]
 ingress:  # apply replaces the cluster's whole section, so add any keys that it has
   https: {}  # certificates from Let's Encrypt for the pools' hosts
-  strip_proxy_headers: true  # clients cannot forge X-Forwarded-Host; behind a CDN, also set trusted_proxies
 `}
 	if diff := cmp.Diff(want, folderContents(t)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

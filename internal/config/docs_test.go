@@ -83,12 +83,13 @@ func TestExample(t *testing.T) {
 	wantSettings := &inventory.Settings{
 		Limits: inventory.Limits{Droplets: new(inventory.DefaultDroplets), CreatesHourly: new(inventory.DefaultCreatesHourly), LeavePercent: 100},
 		Ingress: inventory.Ingress{
-			ReservedIPs:    []netip.Addr{netip.MustParseAddr("203.0.113.10")},
-			PinnedIPs:      []netip.Addr{netip.MustParseAddr("203.0.113.10")},
-			DNS:            []inventory.DNSName{{Domain: "example.com", Name: "www", TTL: 60}},
-			TrustedProxies: []inventory.Network{{Prefix: netip.MustParsePrefix("203.0.113.0/24")}},
-			ProxyProtocol:  []inventory.Network{{Prefix: netip.MustParsePrefix("10.132.0.0/20")}},
-			MaxHeaderKiB:   15,
+			ReservedIPs:       []netip.Addr{netip.MustParseAddr("203.0.113.10")},
+			PinnedIPs:         []netip.Addr{netip.MustParseAddr("203.0.113.10")},
+			DNS:               []inventory.DNSName{{Domain: "example.com", Name: "www", TTL: 60}},
+			StripProxyHeaders: new(true),
+			TrustedProxies:    []inventory.Network{{Prefix: netip.MustParsePrefix("203.0.113.0/24")}},
+			ProxyProtocol:     []inventory.Network{{Prefix: netip.MustParsePrefix("10.132.0.0/20")}},
+			MaxHeaderKiB:      15,
 			HTTPS: &inventory.HTTPS{
 				Names: []string{"www.example.com"}, Ciphers: "modern",
 				DNSChallenge: []string{"shop.example.com"}, PlainHTTP: []string{"firmware.example.com"},

@@ -71,7 +71,7 @@ func newDroplet(t *testing.T, c unit.Config) *droplet {
 	}
 	tool, err := filepath.Abs("testdata/tool.sh")
 	d.check(err)
-	for name := range strings.FieldsSeq("podman apt-get cloud-init dpkg nft sysctl sync fallocate mkswap swapon") {
+	for name := range strings.FieldsSeq("podman apt-get cloud-init dpkg nft sysctl sync fallocate mkswap swapon useradd") {
 		d.check(os.Symlink(tool, filepath.Join(d.root, "bin", name)))
 	}
 	for name := range strings.FieldsSeq("bash sh cat env mkfifo prlimit seq setsid sleep timeout") {

@@ -78,6 +78,22 @@ func TestUnitFindsTheImagesInitInItsCommand(t *testing.T) {
 	}
 }
 
+// podman deletes a container's anonymous volumes with it, and keeps those that have names.
+func TestUnitKeepsVolumesAcrossRestarts(t *testing.T) {
+	t.Parallel()
+	d := newDroplet(t, unit.Config{Command: shell("cat app.options >>runs; exit 1")})
+	d.write("image", `"Volumes": {"/data": {}, "/odd:name": {}, "/var/lib/a b": {}}`)
+	d.boot()
+	d.await(func(s unit.Status) bool { return s.Restarts >= 2 })
+	d.do(unit.StopApp)
+	d.awaitState(unit.Stopped)
+
+	const each = "--volume=app-0:/data\n--volume=app-2:/var/lib/a b\n"
+	if got := strings.Count(d.read("runs"), each); got < 2 {
+		t.Errorf("%d runs got\n%s\nwant at least 2, of:\n%s", got, each, d.read("runs"))
+	}
+}
+
 func TestUnitReportsOOMKills(t *testing.T) {
 	t.Parallel()
 	d := newDroplet(t, unit.Config{Command: shell("kill -9 $$")})

@@ -72,6 +72,22 @@ func TestUnitRunsNothingUnlessMetadataIsBlocked(t *testing.T) {
 	d.awaitState(unit.Running)
 }
 
+// The end-to-end test of containers shows the rule's effect.
+func TestUnitKeepsOtherUsersFromMetadata(t *testing.T) {
+	t.Parallel()
+	d := newDroplet(t, unit.Config{Wait: true})
+	d.boot()
+	d.awaitState(unit.Waiting)
+
+	const rule = `ip daddr 127.0.0.1 meta skuid != {0, "do-agent"} reject`
+	if got := d.read("run/rules.nft"); !strings.Contains(got, rule) {
+		t.Errorf("got the rules\n%s\nwant %s", got, rule)
+	}
+	if before, _, _ := strings.Cut(d.read("calls"), "nft"); !strings.Contains(before, "useradd") {
+		t.Errorf("got the calls %q before nft, want useradd, because nft rejects an unknown user", before)
+	}
+}
+
 func TestUnitRunsReleaseCommandOnce(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {

@@ -74,6 +74,7 @@ func TestContainers(t *testing.T) {
 		t.Errorf("the migration must run once, before the application: %q", got)
 	}
 	s.checkListeners()
+	s.checkMetadataUsers()
 	s.checkLogsFollow()
 	s.checkUndo("v1|" + appPassword + "|" + appText)
 
@@ -241,6 +242,19 @@ func (s *containerSite) checkRejected(ci *laptop) {
 	s.t.Logf("the failing image cost %d of %d requests", failed, visitors.sent.Load())
 	if visitors.more(40); visitors.failed.Load() > failed || len(s.reported("v1 serve stopped")) > stopped {
 		s.t.Errorf("requests still fail, or a good container was stopped: %q", s.reported("serve"))
+	}
+}
+
+// checkMetadataUsers requests the user data, which has the secrets, from the simulator's metadata service.
+func (s *containerSite) checkMetadataUsers() {
+	s.t.Helper()
+	m := s.cloud.Machine(s.dropletOf("web").ID)
+	const url = machine.MetadataURL + "user-data"
+	for user, want := range map[string]bool{"root": true, "do-agent": true, "nobody": false} {
+		err := m.Command(s.t.Context(), "runuser", "-u", user, "--", "curl", "-fs", "--max-time", "30", url).Run()
+		if got := err == nil; got != want {
+			s.t.Errorf("user %s got the user data: %t (%v), want %t", user, got, err, want)
+		}
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/doproxy/doproxy/internal/model/treatment"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -12,7 +13,7 @@ import (
 const clientNameHeader = "x-ssl-client-cn"
 
 // certificateHeaders are the beginnings of the header names with which other proxies describe a client certificate.
-var certificateHeaders = []string{"x-ssl-client", "ssl-client", "client-cert", "x-client-cert", "x-forwarded-client-cert"}
+var certificateHeaders = slices.Concat(treatment.CertificateHeaders, []string{"x-forwarded-client-cert"})
 
 // addClientIdentity reads the client's certificate for a pool's rules and its application. That covers all of the pool's paths, so the
 // application can trust the header on public ones too.

@@ -50,6 +50,8 @@ type Config struct {
 	AbortsOnClose bool `json:",omitempty" option:"backend.abort_on_close"`
 	// StripProxyHeaders removes the headers with which proxies describe a client. TrustedProxies implies it for all other senders.
 	StripProxyHeaders bool `option:"ingress.strip_proxy_headers" protects:"yes"`
+	// StripsByDefault takes the place of StripProxyHeaders if the owner has not asked for it. A template that ignores it still loads.
+	StripsByDefault bool `json:",omitempty" option:"ingress.strip_proxy_headers"`
 	// ProxyProtocol are networks whose connections begin with a header of the PROXY protocol, which names the client.
 	ProxyProtocol []netip.Prefix `option:"ingress.proxy_protocol" ignored:"error"`
 	// MaxHeader is how many bytes the headers of one request or response may have, all together. 0: 15 KiB.

@@ -30,13 +30,28 @@ var headerSources = map[string]string{
 // RequestHeaderRules is like HeaderRules.
 func (b backendView) RequestHeaderRules() []string {
 	var l ruleList
-	if slices.Contains(slices.Collect(maps.Values(b.Options.RequestHeadersFrom)), "port") {
+	if b.sendsClientPort() || slices.ContainsFunc(b.owners, (*Backend).sendsClientPort) {
 		l.addClientPort(b.trustedProxies)
 	}
+	for _, owner := range b.owners {
+		for _, rule := range owner.poolHeaderRules() {
+			l.addf("%s if %s", rule, owner.owns())
+		}
+	}
+	return slices.Concat(l, b.poolHeaderRules(), b.ruleLines())
+}
+
+func (b *Backend) sendsClientPort() bool {
+	return slices.Contains(slices.Collect(maps.Values(b.Options.RequestHeadersFrom)), "port")
+}
+
+// poolHeaderRules returns the lines for backend.request_headers_from and backend.request_headers.
+func (b *Backend) poolHeaderRules() []string {
+	var l ruleList
 	for name, source := range lists.ByKey(b.Options.RequestHeadersFrom) {
 		l.addf("http-request set-header %s %%[%s]", name, headerSources[source])
 	}
-	return slices.Concat(l, headerRules("http-request", b.RequestHeaders), b.ruleLines())
+	return append(l, headerRules("http-request", b.RequestHeaders)...)
 }
 
 // ruleLines returns the backend's lines for the rules of the pools that split their traffic to it, and then for its own.
@@ -97,9 +112,10 @@ func (v *view) headerReserve() int {
 	reserve := treatment.DefaultReserve
 	for i := range v.Backends {
 		target := &v.Backends[i]
-		reserve = max(reserve, treatment.HeaderReserve(target.withHeaders(), target.withHeaders(), target.rules()))
+		own := target.withHeaders()
+		reserve = max(reserve, treatment.HeaderReserve(own, own, target.rules()))
 		for _, owner := range target.owners {
-			reserve = max(reserve, treatment.HeaderReserve(owner.withHeaders(), target.withHeaders(), append(owner.rules(), target.rules()...)))
+			reserve = max(reserve, treatment.HeaderReserve(owner.withHeaders(), own, append(owner.rules(), target.rules()...)))
 		}
 	}
 	return reserve

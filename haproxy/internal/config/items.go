@@ -32,6 +32,7 @@ func ChangedItems(accepted, desired *Config) (items []string) {
 			items = append(items, f.Tag.Get("option"))
 		}
 	}
+	items = slices.Compact(items) // a setting may have two fields
 	accepted, desired = accepted.withoutServers(), desired.withoutServers()
 	for i := range desired.Backends {
 		if b := &desired.Backends[i]; !isSameJSON(FindBackend(accepted, b.Name), b) {

@@ -106,7 +106,7 @@ func newView(cfg *Config) *view {
 
 		Frontend:             "doproxy",
 		TrustedProxies:       cfg.TrustedProxies,
-		StripProxyHeaders:    cfg.StripProxyHeaders,
+		StripProxyHeaders:    cfg.StripProxyHeaders || cfg.StripsByDefault,
 		ProxyProtocol:        cfg.ProxyProtocol,
 		MaxClientConnections: cfg.MaxClientConnections,
 		Node:                 cfg.Node,

@@ -180,6 +180,16 @@ func TemplateWarning(t *template.Template, cfg Config) string {
 	return "the custom HAProxy template " + strings.Join(problems, ", ") + ": " + templateFix
 }
 
+// PassesProxyHeaders reports whether a custom template ignores Config.StripsByDefault.
+func PassesProxyHeaders(t *template.Template, cfg Config) bool {
+	p := newOptionProbe(t, &cfg)
+	if !p.cfg.StripsByDefault {
+		return false
+	}
+	o := &option{fields: []reflect.Value{reflect.ValueOf(&p.cfg.StripsByDefault).Elem()}}
+	return p.ignores(t, o, p.rules(t), p.rules(Builtin))
+}
+
 // rules is like without, in a form that only differs if the rules do.
 func (p *optionProbe) rules(t *template.Template, cleared ...reflect.Value) string {
 	return strings.ToLower(string(sharedMapName.ReplaceAll(p.without(t, cleared...), nil)))

@@ -56,6 +56,7 @@ func (w *reconciler) audit(ctx context.Context) error {
 		w.o.Logger.Info("a certificate has changed on disk: haproxy will reload")
 		w.loading.reason = "a certificate has changed"
 	}
+	w.reloadForLibraries()
 	w.enableFreePorts()
 	former := FormerFile(w.file.path)
 	w.sync.updateStatus(func(s *Status) { s.FormerFile = former })

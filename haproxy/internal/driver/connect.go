@@ -24,6 +24,8 @@ type link struct {
 	worker int             // the pid of the last one
 	hasRun bool            // HAProxy has run on this node before, so clients may be waiting when it starts
 
+	librariesLoaded time.Time // when that worker started, or a reload for newer libraries was requested
+
 	failures int   // in a row, to connect
 	err      error // of the last attempt
 	retryAt  time.Time
@@ -314,6 +316,7 @@ func (w *reconciler) attachOnce(ctx context.Context) error {
 		s.Version, s.PID, s.MasterPID, s.Connected = info.Version, info.PID, processes.MasterPID, true
 	})
 	began := w.o.Now().Add(-info.Uptime)
+	w.link.librariesLoaded = began
 	w.recognize(began, processes.Failed > 0)
 	w.replaced.update(processes, began, w.loaded.layout)
 	return nil

@@ -105,7 +105,11 @@ func (w *reconciler) markLoaded(d *draft) {
 		w.recordFailure(d.rejection)
 	}
 	if warning := config.TemplateWarning(d.template, *d.config); warning != w.sync.Status().TemplateWarning {
-		w.sync.updateStatus(func(s *Status) { s.TemplateWarning = warning })
+		passes := config.PassesProxyHeaders(d.template, *d.config)
+		w.sync.updateStatus(func(s *Status) {
+			s.TemplateWarning = warning
+			s.PassesProxyHeaders = passes
+		})
 		if warning != "" {
 			w.o.Logger.Warn("the custom HAProxy template is incomplete", "warning", warning)
 		}

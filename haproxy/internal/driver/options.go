@@ -29,6 +29,8 @@ type Options struct {
 	// file is replaced until HAProxy is known to run it, with what it ran before, and "<file>.ended", which is
 	// one over which HAProxy ended. "<file>.accepted" has the settings from which the file was rendered.
 	ConfigFile string
+	// Libraries are patterns for the files of OpenSSL. HAProxy is reloaded when one is replaced. Nil: those of Debian and Ubuntu.
+	Libraries []string
 	// Template gives the operator's template; it is called for every rendering
 	// that may lead to a reload. Nil: the default template.
 	Template func() (*template.Template, error)
@@ -86,6 +88,9 @@ func (o Options) Validate() error {
 func (o Options) withDefaults() Options {
 	if o.Binary == "" {
 		o.Binary = process.FindBinary()
+	}
+	if o.Libraries == nil {
+		o.Libraries = []string{"/usr/lib/*-linux-gnu/libssl.so.*", "/usr/lib/*-linux-gnu/libcrypto.so.*"}
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)

@@ -68,6 +68,8 @@ type Status struct {
 	FormerFile string
 	// TemplateWarning is the TemplateWarning of the running configuration.
 	TemplateWarning string
+	// PassesProxyHeaders means that its template ignores Config.StripsByDefault.
+	PassesProxyHeaders bool
 	// Certificates is nil unless HAProxy has loaded a configuration with a Bind.Certificate.
 	Certificates *tls.ServedFiles
 }

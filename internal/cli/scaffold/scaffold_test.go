@@ -146,17 +146,6 @@ func TestValuesStayText(t *testing.T) {
 	}
 }
 
-// Frameworks that trust every proxy build password-reset links from X-Forwarded-Host.
-func TestProxyHeadersAreStripped(t *testing.T) {
-	data, err := detected(scaffold.App{Name: "web", Image: "nginx", Domain: "www.example.com"}).File()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if want := regexp.MustCompile(`(?m)^  strip_proxy_headers: true .*trusted_proxies`); !want.Match(data) {
-		t.Errorf("got:\n%s\nwant a line that matches %s", data, want)
-	}
-}
-
 // TestCommentedKeys removes the # before each key that the file suggests.
 func TestCommentedKeys(t *testing.T) {
 	t.Chdir(t.TempDir())

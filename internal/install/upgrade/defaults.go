@@ -104,6 +104,30 @@ var changedDefaults = []changedDefault{
 			return !p.Worker && p.Backend.TCPPort == 0 && p.Backend.HealthStatus == ""
 		},
 	},
+	{
+		key:    proxyHeadersKey,
+		effect: "X-Forwarded-Host, X-Real-IP and similar headers are removed from requests, and X-Forwarded-For has only the sender",
+		wayOut: "behind a CDN or another proxy, first set ingress.trusted_proxies. To let anyone send them, set it to false afterwards",
+		affectsNode: func(st *inventory.State, _ *config.Config) bool {
+			return st.Settings.Ingress.StripsByDefault()
+		},
+	},
+	{
+		key:    "backend.split",
+		effect: "the pool's request_headers and request_headers_from also apply to the requests that it sends to its targets",
+		wayOut: "if a target needs another value, set that header in the target",
+		affectsPool: func(_ *inventory.State, p *inventory.Pool) bool {
+			return len(p.Backend.Split) > 0 && len(p.Backend.RequestHeaders)+len(p.Backend.RequestHeadersFrom) > 0
+		},
+	},
+	{
+		key:    "template.container.host_scripts",
+		effect: "on new droplets, only root and do-agent can reach the metadata service",
+		wayOut: "run a host service that needs it as root",
+		affectsPool: func(_ *inventory.State, p *inventory.Pool) bool {
+			return p.Template.Container != nil && p.Template.Container.HostScripts != nil
+		},
+	},
 }
 
 func hasCertificatesWithoutRoles(st *inventory.State, cfg *config.Config) bool {

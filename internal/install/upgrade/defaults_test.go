@@ -27,7 +27,7 @@ type storedCluster struct {
 func newStoredCluster() *storedCluster {
 	c := &storedCluster{State: inventory.NewState(), cfg: new(config.Config)}
 	c.Meta = &inventory.Meta{HasRoles: true, ModernCiphers: true, AbortsOnClose: true}
-	c.Settings = new(inventory.Settings)
+	c.Settings = &inventory.Settings{Ingress: inventory.Ingress{StripProxyHeaders: new(true)}}
 	c.web = &inventory.Pool{PoolSpec: inventory.PoolSpec{
 		Name:     "web",
 		Template: inventory.Template{Container: &inventory.Container{RuntimeVersion: 1}},
@@ -54,6 +54,13 @@ func TestChangedDefaults(t *testing.T) {
 		"a pool with the default health check": {
 			func(c *storedCluster) { c.web.Backend.HealthStatus = "" }, []string{"backend.health_status of web"},
 		},
+		"a cluster that passes proxy headers": {
+			func(c *storedCluster) { c.Settings.Ingress.StripProxyHeaders = nil }, []string{"ingress.strip_proxy_headers"},
+		},
+		"a split with request headers": {func(c *storedCluster) {
+			c.web.Backend.Split = []inventory.SplitTarget{{Pool: "green"}}
+			c.web.Backend.RequestHeaders = map[string]string{"X-Admin": ""}
+		}, []string{"backend.split of web"}},
 		"an old container pool": {(*storedCluster).makeOld, []string{
 			"backend.abort_on_close of web", "rollout.max_error_rate of web", "template.container of web", "backend.generation_affinity of web",
 			"policy.stream_drain_deadline of web", "backend.health_as_client of web", "backend.health_status of web",

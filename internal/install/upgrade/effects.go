@@ -13,8 +13,9 @@ import (
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// checkEffects returns the changed defaults that affect this node's cluster. It fails if this version would lock an admin out, or reject
-// the node's HAProxy template. With Force, a check that a broken agent prevents is skipped, because the upgrade may be its repair.
+// checkEffects returns the changed defaults that affect this node's cluster. It fails if this version would lock an admin out, reject
+// the node's HAProxy template, or remove the headers of an undeclared proxy. With Force, a check that a broken agent prevents is skipped,
+// because the upgrade may be its repair.
 func (h *host) checkEffects(ctx context.Context, o Options) ([]string, error) {
 	from, err := formatsOf(ctx, h.previousProgram())
 	if err != nil {
@@ -31,7 +32,11 @@ func (h *host) checkEffects(ctx context.Context, o Options) ([]string, error) {
 	if err != nil {
 		return nil, unchecked("which changed defaults affect the cluster", err, o.Force)
 	}
-	return describeChanges(changedDefaults[from.Defaults:], st, h.cfg)
+	changes := changedDefaults[from.Defaults:]
+	if err := h.checkFrontProxy(ctx, changes, st, o); err != nil {
+		return nil, err
+	}
+	return describeChanges(changes, st, h.cfg)
 }
 
 // savedInventory returns the agent's copy of the records, once it has every change that the agent has applied. The API does not show them

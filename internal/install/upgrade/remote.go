@@ -48,8 +48,14 @@ func (r *Remote) Run(ctx context.Context, n *pb.Node, step Step, progress func(s
 			return report, err
 		}
 	}
-	out, err := stage(nil, string(step), "--node="+nameOf(n), "--node-timeout="+r.Timeout.String(), "--min-healthy="+r.MinHealthy.String(),
-		"--force="+strconv.FormatBool(r.Force))
+	args := []string{
+		string(step), "--node=" + nameOf(n), "--node-timeout=" + r.Timeout.String(), "--min-healthy=" + r.MinHealthy.String(),
+		"--force=" + strconv.FormatBool(r.Force),
+	}
+	if step == StepCheck && r.StripsProxyHeaders { // the installed binary, which runs StepCompare, may lack the flag
+		args = append(args, "--strip-proxy-headers")
+	}
+	out, err := stage(nil, args...)
 	if err == nil {
 		err = json.Unmarshal(out[max(0, bytes.LastIndexByte(out, '{')):], &report) // login scripts may print before it
 	}

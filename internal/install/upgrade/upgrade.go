@@ -50,6 +50,9 @@ type Options struct {
 	Timeout    time.Duration // for a node's turn to restart, and again for it to become healthy
 	MinHealthy time.Duration // how long a restarted node must stay healthy
 	Force      bool          // restart even if nodes are unhealthy
+
+	// StripsProxyHeaders accepts the removal of proxy headers although most requests seem to come through an undeclared proxy.
+	StripsProxyHeaders bool
 }
 
 // Report is a node's state after a step. Callers find it by the last opening brace of the installer's output, so it may have no other.

@@ -7,6 +7,7 @@ const (
 	HAProxyOverloaded inventory.EventType = "haproxy.overloaded"
 	HAProxyPort       inventory.EventType = "haproxy.port"
 	HAProxyRefused    inventory.EventType = "haproxy.refused"
+	HAProxySpoofable  inventory.EventType = "haproxy.spoofable"
 	HAProxyUntimed    inventory.EventType = "haproxy.untimed"
 	BackendReverted   inventory.EventType = "backend.reverted"
 	HostRejected      inventory.EventType = "host.rejected"
@@ -80,6 +81,12 @@ var haproxyTypes = []Entry{
 		Type: inventory.EventRouteLost, Kind: Condition, Severity: Warning,
 		Meaning: "A node's test request did not reach the expected pool (parameters: host, path, cause).",
 		Fix:     "Check backend.hosts and backend.paths.",
+		Guide:   Guide{Links: []Link{ToNodes}},
+	},
+	{
+		Type: HAProxySpoofable, Kind: Condition, Severity: Warning,
+		Meaning: "A node's custom HAProxy template does not remove the proxy headers that clients forge.",
+		Fix:     "Copy the .StripProxyHeaders lines from the built-in template, or set ingress.strip_proxy_headers to false.",
 		Guide:   Guide{Links: []Link{ToNodes}},
 	},
 	{

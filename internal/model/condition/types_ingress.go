@@ -9,6 +9,7 @@ const (
 	IngressHeld       inventory.EventType = "ingress.held"
 	IngressMissing    inventory.EventType = "ingress.missing"
 	IngressNoFailover inventory.EventType = "ingress.no_failover"
+	IngressProxied    inventory.EventType = "ingress.proxied"
 	IngressStays      inventory.EventType = "ingress.stays"
 	IngressWaiting    inventory.EventType = "ingress.waiting"
 	DNSFailing        inventory.EventType = "dns.failing"
@@ -52,6 +53,11 @@ var ingressTypes = []Entry{
 		Family:     Suspension,
 		Traits:     FailedFailover,
 		Guide:      Guide{Actions: []Action{Resume}, ReplacesFix: true},
+	},
+	{
+		Type: IngressProxied, Kind: Condition, Severity: Warning,
+		Meaning: "Most requests come from Cloudflare or from private addresses, and no proxy is trusted, so their proxy headers are removed.",
+		Fix:     "Set ingress.trusted_proxies. If there is no proxy, set ingress.strip_proxy_headers to true.",
 	},
 	{
 		Type: IngressFailing, Kind: Condition, Severity: Critical,

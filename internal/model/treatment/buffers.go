@@ -35,11 +35,16 @@ func HeaderReserve(owner, target *inventory.Backend, rules []Rule) int {
 		paths = append(paths, Prefix(r.Path))
 	}
 
+	ofOwner := 0
+	if owner != target {
+		ofOwner = requestSize(owner, nil)
+	}
+
 	longest := 0
 	for _, path := range paths {
 		for _, host := range hostsOf(rules) {
 			matching := slices.DeleteFunc(slices.Clone(rules), func(r Rule) bool { return !r.mayMatch(host, path) })
-			longest = max(longest, requestSize(target, matching), responseSize(owner, matching))
+			longest = max(longest, ofOwner+requestSize(target, matching), responseSize(owner, matching))
 		}
 	}
 	steps := (longest + ownHeadersSize + DefaultReserve - 1) / DefaultReserve

@@ -124,7 +124,7 @@ func declaredChanges(action HeaderAction, headers map[string]string, source Sour
 	return all
 }
 
-// requestHeaders returns the changes of a forwarded request. Rules override the options of the pool that gets it.
+// requestHeaders returns the changes of a forwarded request. Rules override the pools' options, and the target's override the owner's.
 func (a *assignment) requestHeaders(arrival HeaderChanges) HeaderChanges {
 	all := slices.Clone(arrival).then(a.requestIDs()...)
 	if a.route != nil {
@@ -134,12 +134,14 @@ func (a *assignment) requestHeaders(arrival HeaderChanges) HeaderChanges {
 	properties := map[string]string{
 		"client_ip": a.req.address(), "scheme": a.req.Scheme(), "host": a.req.Host, "port": strconv.Itoa(a.req.port()),
 	}
-	for _, c := range declaredChanges(Set, a.target.Backend.RequestHeadersFrom, poolSource(a.target, "request_headers_from"), false) {
-		c.Value = properties[c.Value]
-		all = all.then(c)
+	for _, p := range a.pools {
+		for _, c := range declaredChanges(Set, p.Backend.RequestHeadersFrom, poolSource(p, "request_headers_from"), false) {
+			c.Value = properties[c.Value]
+			all = all.then(c)
+		}
+		all = all.then(declaredChanges(Set, p.Backend.RequestHeaders, poolSource(p, "request_headers"), false)...)
 	}
 
-	all = all.then(declaredChanges(Set, a.target.Backend.RequestHeaders, poolSource(a.target, "request_headers"), false)...)
 	for _, r := range a.selected {
 		all = all.then(r.requestHeaders()...)
 	}

@@ -6072,7 +6072,8 @@ type Ingress struct {
 	ClearReservedIps bool `protobuf:"varint,12,opt,name=clear_reserved_ips,json=clearReservedIps,proto3" json:"clear_reserved_ips,omitempty"`
 	// Strip X-Forwarded-For, X-Real-IP, Forwarded and similar headers from client requests to prevent
 	// spoofing. Always on with trusted_proxies, which are exempt.
-	StripProxyHeaders bool `protobuf:"varint,13,opt,name=strip_proxy_headers,json=stripProxyHeaders,proto3" json:"strip_proxy_headers,omitempty"`
+	// Default: true.
+	StripProxyHeaders *bool `protobuf:"varint,13,opt,name=strip_proxy_headers,json=stripProxyHeaders,proto3,oneof" json:"strip_proxy_headers,omitempty"`
 	// PEM certificates of the CAs that sign client certificates for backend.access.
 	// Default: none.
 	ClientCa string `protobuf:"bytes,60,opt,name=client_ca,json=clientCa,proto3" json:"client_ca,omitempty"`
@@ -6199,8 +6200,8 @@ func (x *Ingress) GetClearReservedIps() bool {
 }
 
 func (x *Ingress) GetStripProxyHeaders() bool {
-	if x != nil {
-		return x.StripProxyHeaders
+	if x != nil && x.StripProxyHeaders != nil {
+		return *x.StripProxyHeaders
 	}
 	return false
 }
@@ -8263,7 +8264,7 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x0ecreates_hourly\x18\x03 \x01(\x05B\x03\xe0A\x01H\x01R\rcreatesHourly\x88\x01\x01\x12(\n" +
 	"\rleave_percent\x18\x04 \x01(\x05B\x03\xe0A\x01R\fleavePercentB\v\n" +
 	"\t_dropletsB\x11\n" +
-	"\x0f_creates_hourly\"\x80\x06\n" +
+	"\x0f_creates_hourly\"\x9d\x06\n" +
 	"\aIngress\x12&\n" +
 	"\freserved_ips\x18\x01 \x03(\tB\x03\xe0A\x01R\vreservedIps\x12*\n" +
 	"\x03dns\x18\x02 \x03(\v2\x13.doproxy.v1.DnsNameB\x03\xe0A\x01R\x03dns\x12=\n" +
@@ -8280,10 +8281,11 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	" \x01(\x05B\x03\xe0A\x01R\fmaxHeaderKib\x12\"\n" +
 	"\n" +
 	"pinned_ips\x18\v \x03(\tB\x03\xe0A\x01R\tpinnedIps\x121\n" +
-	"\x12clear_reserved_ips\x18\f \x01(\bB\x03\xe0A\x04R\x10clearReservedIps\x123\n" +
-	"\x13strip_proxy_headers\x18\r \x01(\bB\x03\xe0A\x01R\x11stripProxyHeaders\x12 \n" +
+	"\x12clear_reserved_ips\x18\f \x01(\bB\x03\xe0A\x04R\x10clearReservedIps\x128\n" +
+	"\x13strip_proxy_headers\x18\r \x01(\bB\x03\xe0A\x01H\x00R\x11stripProxyHeaders\x88\x01\x01\x12 \n" +
 	"\tclient_ca\x18< \x01(\tB\x03\xe0A\x01R\bclientCa\x12@\n" +
-	"\x1amax_connections_per_client\x18= \x01(\x05B\x03\xe0A\x01R\x17maxConnectionsPerClient\"\xb5\x03\n" +
+	"\x1amax_connections_per_client\x18= \x01(\x05B\x03\xe0A\x01R\x17maxConnectionsPerClientB\x16\n" +
+	"\x14_strip_proxy_headers\"\xb5\x03\n" +
 	"\x05Https\x12\x19\n" +
 	"\x05email\x18\x01 \x01(\tB\x03\xe0A\x01R\x05email\x12\x19\n" +
 	"\x05names\x18\x02 \x03(\tB\x03\xe0A\x01R\x05names\x12!\n" +
@@ -8739,6 +8741,7 @@ func file_doproxy_v1_resources_proto_init() {
 	file_doproxy_v1_resources_proto_msgTypes[39].OneofWrappers = []any{}
 	file_doproxy_v1_resources_proto_msgTypes[44].OneofWrappers = []any{}
 	file_doproxy_v1_resources_proto_msgTypes[47].OneofWrappers = []any{}
+	file_doproxy_v1_resources_proto_msgTypes[48].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

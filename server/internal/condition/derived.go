@@ -60,7 +60,7 @@ func OfHealth(st *inventory.State, now time.Time) (all []inventory.Condition) {
 		all = append(all, inventory.Condition{Key: "unreadable " + key, Type: condition.RecordUnreadable,
 			Message: "the record " + key + " cannot be read: " + reason})
 	}
-	return append(all, expiringCredentials(st, now)...)
+	return slices.Concat(all, ofProxyHeaders(st), expiringCredentials(st, now))
 }
 
 func ofRollout(st *inventory.State, pool string, now time.Time) (all []inventory.Condition) {

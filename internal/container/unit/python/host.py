@@ -23,8 +23,8 @@ from system import JSON, Failure, execute, spawn, write_synced
 NETWORK = "doproxy"
 SUBNET = "192.0.0.0/26"  # podman's default, 10.88.0.0/16, may be a VPC's range
 
-# Only containers' packets are forwarded, so the droplet itself still reaches the metadata service. The last rule leaves the published
-# port as the only way in.
+# The metadata service has the user data, with its secrets. Only containers' packets are forwarded, and that chain's last rule leaves the
+# published port as the only way in. On the droplet itself, DigitalOcean's monitoring agent needs the service too.
 RULES = """table inet doproxy
 delete table inet doproxy
 table inet doproxy {
@@ -32,6 +32,10 @@ table inet doproxy {
     type filter hook forward priority -10
     ip daddr %(metadata)s reject
     ip saddr != %(subnet)s ct state new ct status & dnat == 0 drop
+  }
+  chain output {
+    type filter hook output priority -10
+    ip daddr %(metadata)s meta skuid != {0, "do-agent"} reject
   }
 }
 """
@@ -83,6 +87,7 @@ class Host:
             self.run("podman", "network", "create", "--disable-dns", "--subnet", SUBNET, NETWORK)
         jobs = ["job-" + name for name in self.config.get("jobs", {})]
         self.run("podman", "rm", "--force", "--ignore", "--volumes", "app", "release", *jobs)  # those of a unit that was killed
+        self.succeeds("useradd", "--system", "do-agent")  # RULES name it, and its package may be installed later
         self.block_metadata()
         # Published ports use connection tracking, whose default table holds only a few thousand connections on small droplets.
         # Before netavark 1.9, the bridge's MAC address changes as containers start and exit. arp_notify announces each change to the

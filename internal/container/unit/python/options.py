@@ -11,7 +11,7 @@ IGNORED_BY_DEFAULT = signal.SIGCHLD, signal.SIGCONT, signal.SIGURG, signal.SIGWI
 
 
 def process_options(name: str, command: list[str], config: JSON, image: JSON) -> list[str]:
-    """Returns the options for a container's host name, entrypoint, init process and memory."""
+    """Returns the options for a container's host name, entrypoint, init process, memory and volumes."""
     # podman copies /etc/hosts, in which the droplet's own name is a loopback address.
     hostname = f"{name[:20]}-{socket.gethostname().split('.')[0][-40:]}"
     options = [f"--hostname={hostname}"]
@@ -23,6 +23,8 @@ def process_options(name: str, command: list[str], config: JSON, image: JSON) ->
         options.append(f"--memory={limit}m")
     if name != "app":  # the limits of several containers exceed the droplet's memory
         options.append("--oom-score-adj=1000")
+    else:  # unlike anonymous volumes, named ones outlive their container. --volume cannot express other paths.
+        options += [f"--volume=app-{i}:{path}" for i, path in enumerate(image.get("Volumes") or []) if path[:1] == "/" and ":" not in path]
     return options
 
 

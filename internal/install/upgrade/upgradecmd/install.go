@@ -24,7 +24,7 @@ func installCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "install STEP", Hidden: true, Short: "Run one step of `doproxy upgrade` on this machine"}
 	cmd.Flags().StringVar(&node, "node", "", "`NAME` that this node must have")
 	cmd.Flags().StringVar(&dir, "directory", "", "`DIRECTORY` of the uploaded release")
-	healthFlags(cmd, &o)
+	installerFlags(cmd, &o)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		out := json.NewEncoder(cmd.OutOrStdout())
 		if args[0] == "formats" {

@@ -52,7 +52,8 @@ or a Linux binary. The default is this version. A downgrade needs FILE, and is r
 if that version lacks a feature in use.
 
 The file is uploaded over SSH and checked on every node first. The command names each
-changed default that affects the cluster, and stops if one would lock an admin out.
+changed default that affects the cluster, and stops if one would lock an admin out, or
+remove the headers of a proxy that is not in ingress.trusted_proxies.
 Agents then restart one at a time, the leader last. If a node does not become healthy, all
 nodes are rolled back. Run the command again to resume after an interruption.`,
 		Example: "  doproxy upgrade\n  doproxy upgrade doproxy_1.2.0_amd64.deb --dry-run\n  doproxy upgrade --via root@lb-1",
@@ -65,17 +66,19 @@ nodes are rolled back. Run the command again to resume after an interruption.`,
 	f.StringVar(&u.remote.Login.User, "ssh-user", "root", "`USER` to log in as; needs passwordless sudo unless it is root")
 	f.StringVar(&u.remote.Login.Identity, "ssh-identity", "", "private key `FILE` (default: the key from launch, or else ssh's own)")
 	f.StringToStringVar(&u.remote.Login.Hosts, "ssh-host", nil, "`NODE=HOST` to connect to instead of the node's public address; repeatable")
-	healthFlags(cmd, &u.remote.Options)
+	installerFlags(cmd, &u.remote.Options)
 	_ = cmd.RegisterFlagCompletionFunc("node", command.CompleteNodes(c, 0, false))
 	cmd.RunE = c.Run(u.run)
 	return cmd
 }
 
-func healthFlags(cmd *cobra.Command, o *upgrade.Options) {
+func installerFlags(cmd *cobra.Command, o *upgrade.Options) {
 	o.Timeout, o.MinHealthy = 2*time.Minute, 10*time.Second
 	command.DurationFlag(cmd.Flags(), &o.Timeout, "node-timeout", "time limit for a node to become healthy")
 	command.DurationFlag(cmd.Flags(), &o.MinHealthy, "min-healthy", "how long a node must stay healthy before the next one restarts")
 	cmd.Flags().BoolVar(&o.Force, "force", false, "restart agents even while nodes are unhealthy, which can interrupt the store's quorum")
+	cmd.Flags().BoolVar(&o.StripsProxyHeaders, "strip-proxy-headers", false,
+		"accept that proxy headers are removed, although most requests come from Cloudflare or private addresses")
 }
 
 func (u *upgradeRun) run(s *session.Session, args []string) error {
