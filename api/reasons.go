@@ -161,6 +161,9 @@ const (
 	ReasonInventoryFull = "INVENTORY_FULL"
 	// ReasonExchangeTooLarge says that pools exchange more hosts and paths than one transaction takes.
 	ReasonExchangeTooLarge = "EXCHANGE_TOO_LARGE"
+	// ReasonSafeguardRemoved means that the change would remove a safeguard that the request does not name. ErrorInfo has their keys as
+	// fields, with commas in between.
+	ReasonSafeguardRemoved = "SAFEGUARD_REMOVED"
 	// ReasonRecordUnreadable says that a record that the change needs cannot be read.
 	ReasonRecordUnreadable = "RECORD_UNREADABLE"
 	// ReasonRecordInUse says that the record is not ignored, and can only be changed through what it is about.

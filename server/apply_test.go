@@ -53,6 +53,13 @@ func wants(pools ...*pb.Pool) (reqs []*pb.ApplyRequest) {
 	return reqs
 }
 
+// removing is wants for a change that may remove safeguards.
+func removing(pools ...*pb.Pool) []*pb.ApplyRequest {
+	reqs := wants(pools...)
+	reqs[0].RemoveSafeguards = true
+	return reqs
+}
+
 // Pools change together: they may exchange what only one can have.
 func TestApplyTogether(t *testing.T) {
 	c := newCluster(t, 1)

@@ -306,7 +306,9 @@ func replacing(p *pb.Pool) *pb.UpdatePoolRequest {
 
 func (c *cluster) apply(p *pb.Pool) {
 	c.t.Helper()
-	if _, err := c.nodes[0].pools.UpdatePool(context.Background(), replacing(p)); err != nil {
+	req := replacing(p)
+	req.RemoveSafeguards = true
+	if _, err := c.nodes[0].pools.UpdatePool(context.Background(), req); err != nil {
 		c.t.Fatalf("apply: %v", err)
 	}
 	c.sync(c.pool(p.GetName()[len("pools/"):]).Mod)

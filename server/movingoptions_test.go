@@ -61,7 +61,7 @@ func TestOptionsMoveWithTheirRoute(t *testing.T) {
 	web := routed("web", 2, "b.test")
 	web.Backend.Rules = guarded("web", "").GetBackend().GetRules()[:1]
 	for range 2 {
-		must(c.nodes[0].applyAll(t, wants(web, guarded("next", "a.test"))...))
+		must(c.nodes[0].applyAll(t, removing(web, guarded("next", "a.test"))...))
 		check("during the move", c.pool("next"), before)
 	}
 

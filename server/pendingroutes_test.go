@@ -28,7 +28,7 @@ func newRoutedCluster(t *testing.T) *cluster {
 func TestPendingRoutes(t *testing.T) {
 	const kept = "[{a.test  web }]"
 	move := func(c *cluster, next *pb.Pool) {
-		must(c.nodes[0].applyAll(t, wants(routed("web", 2, "b.test"), next)...))
+		must(c.nodes[0].applyAll(t, removing(routed("web", 2, "b.test"), next)...))
 	}
 	for name, test := range map[string]struct {
 		change func(*cluster)
@@ -83,7 +83,7 @@ func TestPendingRoutes(t *testing.T) {
 			web.Backend.Access = []*pb.AccessRule{{Allow: []string{"cloudflare"}}}
 			c.apply(web)
 			web.Backend.Hosts = []string{"b.test"}
-			must(c.nodes[0].applyAll(t, wants(web, routed("next", 1, "a.test"))...))
+			must(c.nodes[0].applyAll(t, removing(web, routed("next", 1, "a.test"))...))
 		}, kept},
 		"a pool in maintenance": {func(c *cluster) {
 			next := routed("next", 0, "a.test")
@@ -100,7 +100,7 @@ func TestPendingRoutes(t *testing.T) {
 			web, next := routed("web", 2, "b.test"), routed("next", 1, "a.test")
 			web.Backend.Rules = []*pb.Rule{{Path: "/admin", Deny: true}}
 			next.Backend.Rules = web.GetBackend().GetRules()
-			must(c.nodes[0].applyAll(t, wants(web, next)...))
+			must(c.nodes[0].applyAll(t, removing(web, next)...))
 			c.apply(routed("web", 2, "b.test"))
 		}, "[]"},
 		"a health check that is corrected during the move": {func(c *cluster) {
@@ -155,7 +155,7 @@ func TestPendingRoutesKeepDenials(t *testing.T) {
 			web.Backend = &pb.Backend{Hosts: []string{"b.test"}, Rules: test.after}
 			next := routed("next", 1, "a.test")
 			next.Backend.Rules = test.taker
-			results := must(c.nodes[0].applyAll(t, wants(web, next)...))
+			results := must(c.nodes[0].applyAll(t, removing(web, next)...))
 
 			if got := len(c.pool("next").PendingRoutes) > 0; got != test.isKept {
 				t.Errorf("the old pool keeps the route: got %v, want %v", got, test.isKept)
@@ -191,7 +191,7 @@ func TestPendingRoutesCompareDeniedPaths(t *testing.T) {
 			next := routed("next", 1, "a.test")
 			next.Backend.Paths = []string{"/api/v1"}
 			next.Backend.Rules = []*pb.Rule{{Path: "/api/v1/admin", Deny: true}}
-			must(c.nodes[0].applyAll(t, wants(web, next)...))
+			must(c.nodes[0].applyAll(t, removing(web, next)...))
 
 			if got := len(c.pool("next").PendingRoutes) > 0; got != test.isKept {
 				t.Errorf("the old pool keeps the route: got %v, want %v", got, test.isKept)
@@ -260,7 +260,7 @@ func TestScaleKeeperToZero(t *testing.T) {
 	c.apply(web)
 	c.put(droplet(0, inventory.Serving))
 	web.Backend.Hosts = []string{"b.test"}
-	must(c.nodes[0].applyAll(t, wants(web, routed("next", 1, "a.test"))...))
+	must(c.nodes[0].applyAll(t, removing(web, routed("next", 1, "a.test"))...))
 	for size, want := range []int{1, 0} {
 		res := must(c.nodes[0].pools.ScalePool(t.Context(), &pb.ScalePoolRequest{
 			Name: web.Name, Target: &pb.ScalePoolRequest_Desired{Desired: int32(size)}, ValidateOnly: true,

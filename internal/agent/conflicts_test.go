@@ -29,6 +29,8 @@ func poolsWith(keys ...string) string {
 func TestSettingsThatCannotWork(t *testing.T) {
 	const httpsOnly, https = "backend: {hosts: [a.example.com], https_only: true}", "ingress: {https: {}}\n"
 	const proxied = "ingress: {trusted_proxies: [10.0.0.0/8]}\n"
+	const plain = "backend: {https_only: false}"
+	const unproxied = "ingress: {trusted_proxies: []}\n"
 	for name, test := range map[string]struct {
 		before, file      string
 		rejected, warning string
@@ -41,10 +43,10 @@ func TestSettingsThatCannotWork(t *testing.T) {
 		"https_only alone":           {file: poolsWith(httpsOnly), warning: "closed port"},
 		"https_only with https":      {file: https + poolsWith(httpsOnly)},
 		"https_only behind a proxy":  {file: proxied + poolsWith(httpsOnly)},
-		"https_only loses its proxy": {before: proxied + poolsWith(httpsOnly), file: "ingress: {}\n", warning: "in pool web, the redirect"},
+		"https_only loses its proxy": {before: proxied + poolsWith(httpsOnly), file: unproxied, warning: "in pool web, the redirect"},
 		"https_only, other names":    {file: "ingress: {https: {names: [b.example.com]}}\n" + poolsWith(httpsOnly), warning: "covers a.example.com"},
 		"https without hosts":        {file: https, warning: "orders no TLS certificate"},
-		"https loses its hosts":      {before: https + poolsWith(httpsOnly), file: poolsWith("min: 0"), warning: "orders no TLS certificate"},
+		"https loses its hosts":      {before: https + poolsWith(httpsOnly), file: poolsWith(plain), warning: "orders no TLS certificate"},
 		"tcp_port of a bind":         {file: poolsWith("backend: {tcp_port: 8000, access: [{allow: [10.0.0.0/8]}]}"), rejected: "haproxy.bind"},
 		"HTTP option on a TCP pool":  {file: poolsWith("backend: {tcp_port: 7000, sticky_cookie: S}"), rejected: "sticky_cookie"},
 		"HTTP check on a TCP pool":   {file: poolsWith("backend: {tcp_port: 7000, health_host: a.test, access: [{allow: [10.0.0.0/8]}]}"), warning: "a.test is ignored"},

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/cli"
 	"github.com/doproxy/doproxy/test/agenttest"
 )
 
@@ -48,9 +49,14 @@ func TestCommandsAskBeforeExposing(t *testing.T) {
 			if exit == 0 || !strings.Contains(errs, "[y/N]") || strings.Count(out+errs, warning) != 1 {
 				t.Errorf("%v, declined: exit %d\n%s%s", step.args, exit, out, errs)
 			}
-			// The warning returns only if the declined command changed nothing.
-			if out, errs, exit := c.Try(append(step.args, "--yes")...); exit != 0 || !strings.Contains(out+errs, warning) {
-				t.Errorf("%v --yes: exit %d\n%s%s", step.args, exit, out, errs)
+			step.args = append(step.args, "--yes")
+			if step.args[1] != "delete" {
+				expectOutput(t, c, step.args, cli.ExitRefused, warning, removeFlag)
+				step.args = append(step.args, removeFlag)
+			}
+			// The warning returns only if the declined commands changed nothing.
+			if out, errs, exit := c.Try(step.args...); exit != 0 || !strings.Contains(out+errs, warning) {
+				t.Errorf("%v: exit %d\n%s%s", step.args, exit, out, errs)
 			}
 		}
 		if out, errs, exit := c.TryInTerminal("n\n", "pools", "delete", "api"); exit != 0 {

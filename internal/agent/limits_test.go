@@ -60,7 +60,7 @@ func TestLimits(t *testing.T) {
 		const price = 0.00893 // of s-1vcpu-1gb, an hour
 		limit(fmt.Sprintf("{droplets: 0, cost_hourly: %.5f}", 6.5*price))
 		isHeld(6, "cost_hourly")
-		limit("{creates_hourly: 7}")
+		limit("{creates_hourly: 7, cost_hourly: 0}")
 		isHeld(7, "creates_hourly")
 		former := c.Leader()
 		former.Crash() // the count is on record: the next leader knows it
@@ -126,7 +126,7 @@ func TestDefaultLimits(t *testing.T) {
 		restart()
 		want(120, 120, 3_000_000)
 
-		apply("limits: {droplets: 0}\n")
+		apply("limits: {droplets: 0, cost_hourly: 0}\n")
 		want(0, 120, 0)
 		restart()
 		want(0, 120, 0)

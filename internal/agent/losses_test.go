@@ -111,12 +111,11 @@ func TestDisruptiveApply(t *testing.T) {
 	cases := []struct{ before, after, warning string }{
 		{"ingress: {reserved_ips: [203.0.113.9]}", "ingress: {}", "failover stops for 203.0.113.9"},
 		{"ingress: {dns: [{domain: shop.test, name: www}]}", "ingress: {}", "DNS failover stops for www.shop.test"},
-		{"ingress: {https: {names: [a.example.com]}}", "ingress: {}", "automatic HTTPS is turned off for a.example.com"},
 		{"ingress: {https: {names: [a.example.com, b.example.com]}}", "ingress: {https: {names: [b.example.com]}}", "certificate of a.example.com is no longer renewed"},
 		{"ingress: {https: {directory: 'https://ca.test/dir'}}", "ingress: {https: {}}", "the CA changes from ca.test to Let's Encrypt"},
 		{"ingress: {trusted_proxies: [10.0.0.0/8]}", "ingress: {trusted_proxies: [10.1.0.0/16]}", "10.0.0.0/8 will no longer be trusted"},
-		{"ingress: {proxy_protocol: [10.0.0.0/8]}", "ingress: {}", "PROXY protocol header will fail"},
-		{"limits: {cost_hourly: 2}", "limits: {droplets: 60}", "an hour is removed"},
+		{"ingress: {proxy_protocol: [10.0.0.0/8]}", "ingress: {proxy_protocol: []}", "PROXY protocol header will fail"},
+		{"limits: {cost_hourly: 2}", "limits: {cost_hourly: 0}", "an hour is removed"},
 		{hook("pager"), hook("chat"), "no longer sent to webhook pager"},
 		{"defaults: {ssh_keys: ['4711']}", "defaults: {}", "no longer get the key 4711"},
 		{fmt.Sprintf(pool, "", hosts, "desired: 8\n"+scaling), fmt.Sprintf(pool, "", hosts, "desired: 1"), "shrinks from 8 droplets to 1"},
@@ -126,7 +125,7 @@ func TestDisruptiveApply(t *testing.T) {
 	agenttest.Run(t, agenttest.Options{Nodes: 1}, func(c *agenttest.Cluster) {
 		c.Doproxy("pause") // only the responses matter
 		for _, x := range cases {
-			before := []string{"apply", "--no-wait", "-f", writeFile(t, x.before)}
+			before := []string{"apply", "--no-wait", "-f", writeFile(t, x.before), removeFlag} // it ends the previous case
 			after := []string{"apply", "--no-wait", "-f", writeFile(t, x.after)}
 			c.Doproxy(before...)
 			if out, errs, exit := c.TryInTerminal("n", before...); exit != 0 || strings.Count(out, "unchanged") != 1 {

@@ -65,8 +65,8 @@ func TestDeniedPathBecomesPublic(t *testing.T) {
 	agenttest.Run(t, agenttest.Options{Nodes: 1}, func(c *agenttest.Cluster) {
 		site := "site hosts: [a.test], rules: [{path: /api/internal, deny: true}]"
 		c.Doproxy(applyBackends(t, "", site)...)
-		expectOutput(t, c, append(applyBackends(t, "", "site hosts: [a.test]"), "--dry-run"), 0, "a.test/api/internal will be public")
-		expectOutput(t, c, applyBackends(t, "", site, "api hosts: [a.test], paths: [/api]"), 0,
+		expectOutput(t, c, append(applyBackends(t, "", "site hosts: [a.test]"), "--dry-run"), 4, "a.test/api/internal will be public")
+		expectOutput(t, c, append(applyBackends(t, "", site, "api hosts: [a.test], paths: [/api]"), removeFlag), 0,
 			"the denials of pool site do not apply to pool api", "does not protect a.test/api/internal, which pool api serves")
 		time.Sleep(5 * time.Second) // simulated; events are written in the background
 		expectOutput(t, c, []string{"events"}, 0, "pool.exposed")

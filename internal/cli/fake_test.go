@@ -50,7 +50,6 @@ type fake struct {
 	rollout    *rolloutFake
 	sites      []*doproxyv1.SiteCertificate
 
-	replacedHosts   []string                 // whose automatic certificates a custom one replaces
 	newPoolWarnings []*doproxyv1.PoolWarning // only in the response to Apply
 
 	mu        sync.Mutex

@@ -2,17 +2,12 @@ package cli
 
 import (
 	"context"
-	"crypto/x509"
-	"os"
-	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/doproxy/doproxy/internal/cli/render"
-	"github.com/doproxy/doproxy/internal/testutil/testcert"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -21,7 +16,7 @@ func (f *fake) ListSiteCertificates(context.Context, *doproxyv1.ListSiteCertific
 }
 
 func (f *fake) AddCustomCertificate(_ context.Context, req *doproxyv1.AddCustomCertificateRequest) (*doproxyv1.AddCustomCertificateResponse, error) {
-	return &doproxyv1.AddCustomCertificateResponse{Hosts: []string{"*.example.com"}, ReplacedAutomaticHosts: f.replacedHosts}, f.begin(req)
+	return &doproxyv1.AddCustomCertificateResponse{Hosts: []string{"*.example.com"}}, f.begin(req)
 }
 
 func TestHTTPS(t *testing.T) {
@@ -49,39 +44,5 @@ d.example.org: no
 `, "", "https")
 	if got := render.OrdersText([]string{"a.example.com", "b.example.com"}); got != "  certificates to order: a.example.com, b.example.com\n" || render.OrdersText(nil) != "" {
 		t.Error(got)
-	}
-}
-
-// A wildcard ends the automatic renewal of other hosts, so a script has to confirm that too.
-func TestScriptConfirmsReplacedCertificates(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "origin.pem")
-	if err := os.WriteFile(file, testcert.New(&x509.Certificate{DNSNames: []string{"*.example.com"}}, nil).PEM(), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	for name, test := range map[string]struct {
-		flags    string
-		replaced []string
-		exit     int
-		isAdded  bool
-	}{
-		"unconfirmed":      {"", []string{"shop.example.com"}, ExitUsage, false},
-		"JSON":             {"-o json", []string{"shop.example.com"}, ExitUsage, false},
-		"dry run":          {"--dry-run", []string{"shop.example.com"}, 0, false},
-		"confirmed":        {"--yes", []string{"shop.example.com"}, 0, true},
-		"nothing replaced": {"", nil, 0, true},
-	} {
-		t.Run(name, func(t *testing.T) {
-			b := newBench(t)
-			b.fake.replacedHosts = test.replaced
-			got := b.run(append([]string{"https", "add", file, "--no-wait"}, strings.Fields(test.flags)...)...)
-			if got.exit != test.exit {
-				t.Errorf("got %+v, want the exit code %d", got, test.exit)
-			}
-
-			isAdded := requested(b.fake, func(m *doproxyv1.AddCustomCertificateRequest) bool { return !m.GetValidateOnly() }) != nil
-			if isAdded != test.isAdded {
-				t.Errorf("added: got %t, want %t", isAdded, test.isAdded)
-			}
-		})
 	}
 }

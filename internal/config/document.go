@@ -47,7 +47,10 @@ func parseDocument(file string, data []byte, w world) (*Document, error) {
 	return parseWithSources(file, data, w, Sources{})
 }
 
-// parseWithSources also fills sources, by pool name.
+// sectionSource returns the key of a section of the settings among the sources. No pool has such a name.
+func sectionSource(section string) string { return section + ":" }
+
+// parseWithSources also fills sources, by pool name and by sectionSource.
 func parseWithSources(file string, data []byte, w world, sources Sources) (*Document, error) {
 	p := newProblems(file)
 	abs, err := filepath.Abs(file)
@@ -90,7 +93,7 @@ func parseWithSources(file string, data []byte, w world, sources Sources) (*Docu
 			r.readTexts(decode(p, body, r.file))
 			pools = r.pools()
 			at = func(i int) string { return index("pools", i) }
-			out.addSettings(r, said)
+			out.addSettings(r, said, sources)
 		} else {
 			var f PoolFile
 			r.readTexts(decode(p, body, &f))
@@ -116,10 +119,11 @@ func parseWithSources(file string, data []byte, w world, sources Sources) (*Docu
 
 // addSettings adds the settings of one YAML document; said has those of the ones
 // before.
-func (d *Document) addSettings(r *resolver, said map[string]int) {
+func (d *Document) addSettings(r *resolver, said map[string]int, sources Sources) {
 	for _, key := range settingsKeys {
 		if r.has(key) {
 			r.isRepeated(said, key, key, r.line(key))
+			sources[sectionSource(key)] = poolSource{document: &problems{file: r.problems.file, lines: r.lines}}
 		}
 	}
 	s := r.settings()

@@ -15,6 +15,8 @@ type Objects struct {
 	Pools []*pb.Pool
 	// Settings are nil if the file has none. What it does not have of them is nil.
 	Settings *pb.Settings
+	// TurnedOff has the safeguards that the file writes with their off value, by resource name.
+	TurnedOff map[string][]string
 	// Warnings are for the operator to read; nothing is broken.
 	Warnings []string
 	// Backup is nil for a file that is no backup.
@@ -58,6 +60,7 @@ func ParseProto(file string, data []byte) (*Objects, error) {
 	}
 	for i := range d.Pools {
 		o.Pools = append(o.Pools, sources.Message(&d.Pools[i]))
+		o.addTurnedOff(api.PoolName(d.Pools[i].Name), sources.TurnedOff(&d.Pools[i]))
 	}
 	if d.Settings != nil {
 		o.Settings = api.SettingsToProto(nil, d.Settings, true)
@@ -68,11 +71,22 @@ func ParseProto(file string, data []byte) (*Objects, error) {
 		if !d.HasIngress {
 			o.Settings.Ingress = nil
 		}
+		o.addTurnedOff(api.SettingsName, sources.turnedOffSettings(d.Settings))
 		if d.ClearsReservedIPs {
 			o.Settings.Ingress.ClearReservedIps = true
 		}
 	}
 	return o, nil
+}
+
+func (o *Objects) addTurnedOff(name string, fields []string) {
+	if len(fields) == 0 {
+		return
+	}
+	if o.TurnedOff == nil {
+		o.TurnedOff = map[string][]string{}
+	}
+	o.TurnedOff[name] = fields
 }
 
 // FormatProto is FormatDocument for what the API returns. settings may be nil.

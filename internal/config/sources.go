@@ -1,7 +1,12 @@
 package config
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/safeguard"
+	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -27,6 +32,18 @@ func (s Sources) AllowsEmpty(pool string) bool {
 
 // HasMode reports whether the file sets a pool's autoscaling.mode.
 func (s Sources) HasMode(pool string) bool { return s.has(pool, "autoscaling.mode") }
+
+// TurnedOff returns the safeguards of a pool that the file writes with their off value.
+func (s Sources) TurnedOff(p *Pool) []string {
+	return slices.DeleteFunc(safeguard.OffInPool(&p.Backend), func(field string) bool { return !s.has(p.Name, field) })
+}
+
+func (s Sources) turnedOffSettings(settings *inventory.Settings) []string {
+	return slices.DeleteFunc(safeguard.OffInSettings(settings), func(field string) bool {
+		section, _, _ := strings.Cut(field, ".")
+		return !s.has(sectionSource(section), field)
+	})
+}
 
 // Message returns a pool in the form that the API takes, without the size and the mode that the file does not set.
 func (s Sources) Message(p *Pool) *pb.Pool {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/doproxy/doproxy/api"
@@ -68,11 +69,36 @@ func (i *Identity) CheckPoolChange(before, after *inventory.PoolSpec) error {
 		return nil
 	}
 	fields, err := deniedChanges(before, after)
-	if err != nil || len(fields) == 0 {
+	if err != nil {
 		return err
+	}
+	fields = append(fields, deniedImages(&before.Template, &after.Template)...)
+	if len(fields) == 0 {
+		return nil
 	}
 	return errNotGranted(i, strings.Join(fields, ", ")+" of pool "+before.Name,
 		"keep the values from `doproxy pool show "+before.Name+" -o yaml`, or have an admin apply the file first")
+}
+
+// deniedImages returns the field by which a container pool would boot a snapshot or custom image that it does not have yet. Such an image
+// may hold another droplet's data. Removing the container is denied too, because a second change could then choose any image.
+func deniedImages(before, after *inventory.Template) []string {
+	if before.Container == nil {
+		return nil
+	}
+	if after.Container == nil {
+		return []string{"template.container"}
+	}
+
+	known := lists.Map(before.Resolve(), func(v inventory.Variant) string { return v.Image })
+	for _, v := range after.Resolve() {
+		_, err := strconv.Atoi(v.Image)
+		isPrivate := err == nil // only public images have a slug
+		if isPrivate && !slices.Contains(known, v.Image) {
+			return []string{"template.image (to the private image " + v.Image + ")"}
+		}
+	}
+	return nil
 }
 
 // deniedChanges returns the fields outside grantedFields that differ. It compares the stored form, so no field can be overlooked.

@@ -127,11 +127,8 @@ func TestRemoveColleague(t *testing.T) {
 	alice.must("backup enable " + folder + " --recovery-key old.key")
 	oldBackup, oldCA := alice.must("backup --secrets").stdout, alice.must("certs authority").stdout
 
-	advice := you.follow("access revoke alice").stderr
-	t.Log(advice)
-	for _, command := range regexp.MustCompile("run `doproxy (.*)`").FindAllStringSubmatch(advice, -1) {
-		you.must(command[1])
-	}
+	you.fails("access revoke alice", "may still hold token:nested")
+	you.follow("access revoke alice --revoke-created")
 	you.follow("cluster token revoke --all")
 	for _, p := range held {
 		p.fails("status", "revoked")

@@ -290,7 +290,7 @@ func TestBackupAndRestore(t *testing.T) {
 	if len(tokens) == 0 || content(again) != content(string(saved)) {
 		t.Errorf("two backups differ:\n%s\n%s", saved, again)
 	}
-	c.ok(0, "apply", "-f", c.file("limits.yml", "limits: {droplets: 2}\n"))
+	c.ok(0, "apply", "-f", c.file("limits.yml", "limits: {droplets: 2, cost_hourly: 0}\n"))
 	c.ok(0, "scale", "web=1")
 	if out := c.ok(0, "restore", "-f", file, "--dry-run"); !strings.Contains(out, "desired") || !strings.Contains(out, "droplets") {
 		t.Errorf("restore --dry-run printed %s", out)

@@ -57,7 +57,7 @@ func (c *cluster) change(args ...string) (outputs []string) {
 
 func (c *cluster) applySite(https, backend string, ingress ...string) []string {
 	c.T().Helper()
-	return c.change("apply", "-f", c.siteFile(https, backend, ingress...))
+	return c.change("apply", "--remove-safeguards", "-f", c.siteFile(https, backend, ingress...))
 }
 
 func (c *cluster) expectText(want string, outputs ...string) {
@@ -223,7 +223,7 @@ func TestUnlistedHostIsAProblem(t *testing.T) {
 
 func TestDeletedWildcardWaitsForItsHosts(t *testing.T) {
 	run(t, 1, func(c *cluster) {
-		c.change("https", "add", "--yes", c.issue(own{names: []string{"example.com", wildcard}, life: 90 * day}))
+		c.change("https", "add", replacing, c.issue(own{names: []string{"example.com", wildcard}, life: 90 * day}))
 		c.applySite("", "hosts: [example.com, shop.example.com]")
 		c.setFault("locate", errNoRecord)
 		c.expectText(shop, c.change("https", "delete", "example.com", "--yes")...)
@@ -242,7 +242,7 @@ func TestDeletedWildcardWaitsForItsHosts(t *testing.T) {
 
 func TestDeletionWaitsForNoUnorderedHost(t *testing.T) {
 	run(t, 1, func(c *cluster) {
-		c.change("https", "add", "--yes", c.issue(own{names: []string{wildcard}, life: 90 * day}))
+		c.change("https", "add", replacing, c.issue(own{names: []string{wildcard}, life: 90 * day}))
 		c.applySite("names: [example.org]", "hosts: [shop.example.com]")
 		c.expectText(shop, c.change("https", "delete", wildcard, "--yes")...)
 		c.expectLoaded(wildcard, false)
@@ -254,8 +254,8 @@ func TestDeletionWaitsForNoUnorderedHost(t *testing.T) {
 
 func TestDeletionBelowExpiredWildcard(t *testing.T) {
 	run(t, 1, func(c *cluster) {
-		c.change("https", "add", "--yes", c.issue(own{names: []string{wildcard}, life: day}))
-		c.change("https", "add", "--yes", c.issue(own{names: []string{shop}, life: 90 * day}))
+		c.change("https", "add", replacing, c.issue(own{names: []string{wildcard}, life: day}))
+		c.change("https", "add", replacing, c.issue(own{names: []string{shop}, life: 90 * day}))
 		c.applySite("", "hosts: [shop.example.com]")
 		c.Skip(2 * day)
 		c.Doproxy("https", "delete", shop, "--yes")
@@ -266,7 +266,7 @@ func TestDeletionBelowExpiredWildcard(t *testing.T) {
 func TestListedNameKeepsItsCertificate(t *testing.T) {
 	run(t, 1, func(c *cluster) {
 		c.applySite("names: [www.example.com]", "")
-		c.change("https", "add", "--yes", c.issue(own{names: []string{wildcard}, life: 900 * day, isUntrusted: true}))
+		c.change("https", "add", replacing, c.issue(own{names: []string{wildcard}, life: 900 * day, isUntrusted: true}))
 		c.applySite("names: [www.example.com, shop.example.com]", "")
 		for range 2 {
 			c.Skip(70 * day)
@@ -279,8 +279,8 @@ func TestListedNameKeepsItsCertificate(t *testing.T) {
 
 func TestValidWildcardBeatsExpiredName(t *testing.T) {
 	run(t, 1, func(c *cluster) {
-		c.change("https", "add", "--yes", c.issue(own{names: []string{shop}, life: time.Minute, isRSA: true}))
-		c.change("https", "add", "--yes", c.issue(own{names: []string{wildcard}, life: day, isRSA: true}))
+		c.change("https", "add", replacing, c.issue(own{names: []string{shop}, life: time.Minute, isRSA: true}))
+		c.change("https", "add", replacing, c.issue(own{names: []string{wildcard}, life: day, isRSA: true}))
 		c.expectLoaded(shop, true)
 
 		time.Sleep(time.Minute)

@@ -50,7 +50,7 @@ func runBehindCDN(t *testing.T, unit, https string, test func(c *cluster, dns *z
 	dns := &zone{shop: []netip.Addr{cdnAddress}}
 	runWith(t, agenttest.Options{Nodes: 1, Resolve: dns.resolve}, func(c *cluster) {
 		c.skipsDryRuns = true
-		c.change("https", "add", "--yes", c.issue(own{names: []string{"example.com", wildcard}, life: 900 * day, isUntrusted: true, unit: unit}))
+		c.change("https", "add", replacing, c.issue(own{names: []string{"example.com", wildcard}, life: 900 * day, isUntrusted: true, unit: unit}))
 		c.applySite(https, "hosts: [example.com, shop.example.com]")
 		test(c, dns, c.State().Nodes.Get(c.Nodes[0].Name).PublicIPv4)
 	})

@@ -5,6 +5,9 @@ import (
 	"testing"
 )
 
+// replacing lets a wildcard replace automatic certificates.
+const replacing = "--remove-safeguards"
+
 // replacement adds a certificate to a site that has an automatic one.
 type replacement struct {
 	https, certified, answer, flag string
@@ -13,14 +16,16 @@ type replacement struct {
 
 func TestReplacingAutomaticCertificateIsConfirmed(t *testing.T) {
 	for name, test := range map[string]replacement{
-		"declined":    {certified: wildcard, answer: "n\n", isAsked: true, isDeclined: true},
-		"confirmed":   {certified: wildcard, answer: "y\n", isAsked: true},
-		"script":      {certified: wildcard, isDeclined: true},
-		"script, yes": {certified: wildcard, flag: "--yes"},
-		"script, own": {certified: shop},
-		"yes":         {certified: wildcard, answer: "n\n", flag: "--yes"},
-		"its own":     {certified: shop, answer: "n\n"},
-		"listed name": {certified: wildcard, answer: "n\n", https: "names: [shop.example.com]"},
+		"declined":     {certified: wildcard, answer: "n\n", isAsked: true, isDeclined: true},
+		"confirmed":    {certified: wildcard, answer: "y\n", isAsked: true},
+		"script":       {certified: wildcard, isDeclined: true},
+		"script, yes":  {certified: wildcard, flag: "--yes", isDeclined: true},
+		"script, flag": {certified: wildcard, flag: replacing},
+		"script, own":  {certified: shop},
+		"yes":          {certified: wildcard, answer: "y\n", flag: "--yes", isDeclined: true},
+		"yes and flag": {certified: wildcard, answer: "n\n", flag: "--yes " + replacing},
+		"its own":      {certified: shop, answer: "n\n"},
+		"listed name":  {certified: wildcard, answer: "n\n", https: "names: [shop.example.com]"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			run(t, 1, func(c *cluster) { test.check(t, c) })

@@ -93,7 +93,7 @@ func (o *operator) addOwn() action {
 		isRSA: pick(o, true, false), isUntrusted: pick(o, true, false, false),
 	}
 	text := fmt.Sprintf("add %v for %s (RSA: %t, untrusted: %t)", c.names, c.life, c.isRSA, c.isUntrusted)
-	return action{text, o.change("https", "add", "--yes", o.issue(c))}
+	return action{text, o.change("https", "add", replacing, o.issue(c))}
 }
 
 func (o *operator) deleteOwn() action {

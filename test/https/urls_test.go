@@ -17,7 +17,7 @@ func TestSchemeOfURLFollowsCertificate(t *testing.T) {
 		c.applySite("", hosts)
 		c.expectText("url: web: https://"+shop, c.output("status"))
 
-		c.change("https", "add", "--yes", c.issue(own{names: []string{wildcard}, life: 90 * day}))
+		c.change("https", "add", replacing, c.issue(own{names: []string{wildcard}, life: 90 * day}))
 		c.applySite("names: [example.org]", hosts)
 		c.expectText("url: web: https://"+shop, c.output("status"))
 	})

@@ -308,6 +308,6 @@ func TestRenameWarnsOnlyOfTrueExposure(t *testing.T) {
 	runRename(t, 1, asBefore, func(s site) {
 		s.expect(0, "apply -f "+s.withAPI(asBefore, "v2", fmt.Sprintf(guarded, oldName)))
 		s.wantNone(s.expect(0, "apply --dry-run -f "+s.withAPI(renamed, "v2", fmt.Sprintf(guarded, newName))), "will be public")
-		s.expect(0, "apply --dry-run -f "+s.withAPI(renamed, "v2", fmt.Sprintf(guarded, "other.test")), "will be public")
+		s.expect(4, "apply --dry-run -f "+s.withAPI(renamed, "v2", fmt.Sprintf(guarded, "other.test")), "will be public")
 	})
 }

@@ -38,8 +38,10 @@ The exit code is 0 only when the cluster serves what the file specifies, even if
 earlier run made the change. The exceptions, which apply reports, are a rollout with a
 manual start and an unrelated change to a paused pool.
 
-Each section in the file replaces the stored section as a whole. If that disables
-failover or HTTPS, or has a similar effect, apply warns and, in a terminal, asks first.
+Each section in the file replaces the stored section as a whole. If that removes a
+safeguard, such as an access rule, HTTPS or a cost limit, nothing changes unless the file
+writes the key's off value, you pass --remove-safeguards, or you confirm it in a terminal.
+If it disables failover, or has a similar effect, apply warns and, in a terminal, asks first.
 So it does before it unsets another caller's backend.maintenance.enabled, replaces another
 caller's image, cuts a size override, or removes serving droplets with a lower max.
 

@@ -5,6 +5,8 @@ import (
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/status"
 
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/client"
 	"github.com/doproxy/doproxy/internal/cli/clierr"
 	"github.com/doproxy/doproxy/internal/cli/command"
 	"github.com/doproxy/doproxy/internal/cli/session"
@@ -21,12 +23,15 @@ type fileOptions struct {
 	noTerminalFix string // the fix to suggest when prompting is impossible
 	target        string // source and destination, for another cluster's backup
 	origin        originOptions
+	// removesSafeguards accepts every removal, also those that the file does not name.
+	removesSafeguards bool
 }
 
 func (o *fileOptions) flags(cmd *cobra.Command) {
 	cmd.Flags().VarP((*command.OneFile)(&o.file), "file", "f", "same as the argument `FILE`, which is - for standard input")
 	_ = cmd.MarkFlagFilename("file", "yml", "yaml", "json")
 	command.DryRunFlag(cmd, &o.dryRun, "show the diff, its effect and its cost")
+	command.RemoveSafeguardsFlag(cmd, &o.removesSafeguards)
 	o.wait = command.WaitFlags(cmd)
 }
 
@@ -53,6 +58,8 @@ type fileChange struct {
 	opts *fileOptions
 	doc  *session.Document
 	reqs []*doproxyv1.ApplyRequest
+	// refusal is the cluster's rejection of removed safeguards, which only a confirmation overrides.
+	refusal error
 }
 
 // newFileChange takes out of a document what this cluster must not adopt from a backup, and makes requests of the rest.
@@ -63,7 +70,28 @@ func newFileChange(s *session.Session, doc *session.Document, opts *fileOptions)
 	if err := keepBackupSettings(s, doc, &opts.origin); err != nil {
 		return nil, err
 	}
-	return &fileChange{s: s, opts: opts, doc: doc, reqs: applyRequests(doc)}, nil
+	f := &fileChange{s: s, opts: opts, doc: doc, reqs: applyRequests(doc)}
+	f.acceptRemovals(opts.removesSafeguards)
+	return f, nil
+}
+
+func (f *fileChange) acceptRemovals(accepts bool) {
+	for _, req := range f.reqs {
+		req.RemoveSafeguards = accepts
+	}
+}
+
+// validate is a dry run. If the cluster rejects the removal of safeguards, it sets refusal, and returns the result with that removal.
+func (f *fileChange) validate() (applyResult, error) {
+	previewed, err := applyAll(f.s, f.reqs, true)
+	if client.ReasonOf(err) != api.ReasonSafeguardRemoved {
+		return previewed, err
+	}
+
+	f.refusal = err
+	f.acceptRemovals(true)
+	defer f.acceptRemovals(false)
+	return applyAll(f.s, f.reqs, true)
 }
 
 // preview shows a dry run if one was requested. In a terminal it also shows disruptive changes, and then sets opts.ask. If it shows
@@ -75,8 +103,8 @@ func (f *fileChange) preview() (applyResult, error) {
 		return applyResult{}, nil
 	}
 
-	previewed, err := applyAll(f.s, f.reqs, true)
-	if previewed.isDisruptive() {
+	previewed, err := f.validate()
+	if previewed.isDisruptive() || f.refusal != nil {
 		f.opts.ask = true
 	} else if !isRequested {
 		return applyResult{}, f.withLine(err)
@@ -85,6 +113,9 @@ func (f *fileChange) preview() (applyResult, error) {
 	previewed.print(f.s, false)
 	if err != nil {
 		return previewed, f.withLine(err)
+	}
+	if willPrompt := mayPrompt && !f.opts.dryRun; f.refusal != nil && !willPrompt {
+		return previewed, f.refusal
 	}
 	noteOmittedPools(f.s, previewed)
 	return previewed, nil
@@ -95,8 +126,12 @@ func (f *fileChange) confirm(verb string) error {
 	if !f.opts.prompts() {
 		return nil
 	}
-	question := verb + " " + describeContents(f.doc) + f.opts.target + "?"
-	return f.s.Confirm(question, "preview with --dry-run, then "+f.opts.noTerminalFix)
+	question := verb + " " + describeContents(f.doc) + f.opts.target
+	if f.refusal != nil {
+		question += ", and remove the safeguards named above"
+		f.acceptRemovals(true) // nothing is sent without a yes
+	}
+	return f.s.Confirm(question+"?", "preview with --dry-run, then "+f.opts.noTerminalFix)
 }
 
 // send makes the change, conditional on any previewed etags. With an error, it returns the results received before it.

@@ -25,6 +25,9 @@ func applyRequests(doc *session.Document) []*doproxyv1.ApplyRequest {
 			Object: &doproxyv1.ApplyRequest_Pool{Pool: pool}, AllowEmpty: doc.Sources.AllowsEmpty(api.ID(pool.GetName())),
 		})
 	}
+	for _, req := range reqs {
+		req.TurnedOff = doc.TurnedOff[objectName(req)]
+	}
 	return reqs
 }
 

@@ -104,7 +104,7 @@ func newFileRestore(s *session.Session, opts *restoreOptions) (*fileRestore, err
 	for _, req := range f.reqs {
 		p := req.GetPool()
 		req.DeleteDnsRecords = p == nil && len(opts.origin.withdrawn) > 0
-		req.FromBackup = p != nil
+		req.FromBackup = true
 		req.RestoredMaintenance = doc.Maintenance[p.GetName()]
 	}
 	return &fileRestore{fileChange: f, recoveryData: doc.RecoveryData}, nil

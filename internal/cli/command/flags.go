@@ -18,6 +18,11 @@ func YesFlag(cmd *cobra.Command, yes *bool) {
 	cmd.Flags().BoolVarP(yes, "yes", "y", false, "skip the confirmation prompt")
 }
 
+// RemoveSafeguardsFlag adds --remove-safeguards.
+func RemoveSafeguardsFlag(cmd *cobra.Command, remove *bool) {
+	cmd.Flags().BoolVar(remove, "remove-safeguards", false, "accept a change that removes a safeguard, which --yes does not")
+}
+
 // RequestIDFlag adds --request-id.
 func RequestIDFlag(cmd *cobra.Command, id *string) {
 	cmd.Flags().StringVar(id, "request-id", "", "idempotency key: requests with the same ID run once within an hour (default random)")

@@ -32,11 +32,12 @@ func httpsAddCommand(c *session.CLI) *cobra.Command {
 		Long: `Store a PEM certificate chain and its key in the cluster, and wait until all nodes
 serve it. It replaces the certificates of all its names, and is never renewed
 automatically. It asks before a wildcard replaces the automatic certificates of
-other hosts, so a script needs --yes for that. For certificates from Let's Encrypt,
-see doproxy help tls.`,
+other hosts, so a script needs --remove-safeguards for that. For certificates from
+Let's Encrypt, see doproxy help tls.`,
 		Example: "  doproxy https add origin.pem --key-file origin.key\n  doproxy https add chain-and-key.pem --dry-run",
 	}
-	var yes, dryRun bool
+	var yes, dryRun, removesSafeguards bool
+	command.RemoveSafeguardsFlag(cmd, &removesSafeguards)
 	keyFile := cmd.Flags().String("key-file", "", "PEM `file` with the private key, unless FILE contains it")
 	command.YesFlag(cmd, &yes)
 	command.DryRunFlag(cmd, &dryRun, "check the certificate")
@@ -51,6 +52,7 @@ see doproxy help tls.`,
 			return err
 		}
 		req := &doproxyv1.AddCustomCertificateRequest{Chain: chain, PrivateKey: cmp.Or(key, chain), ValidateOnly: dryRun}
+		req.RemoveSafeguards = removesSafeguards
 		res, err := addCertificate(s, req, yes)
 		if err != nil {
 			return err
@@ -79,20 +81,16 @@ func readPair(file, keyFile string) (chain, key string, err error) {
 	return chain, key, err
 }
 
-// addCertificate sends the request and prints each warning once. Replacing the automatic certificates of other hosts always needs a
-// confirmation, but only a terminal is asked about the key type.
+// addCertificate sends the request and prints each warning once. A terminal is asked about the key type, and before other hosts lose
+// their automatic certificates. The cluster rejects the latter for any other caller that has not accepted it.
 func addCertificate(s *session.Session, req *doproxyv1.AddCustomCertificateRequest, yes bool) (
 	res *doproxyv1.AddCustomCertificateResponse, err error,
 ) {
 	var printed []string
-	needsConfirmation := !yes && !req.GetValidateOnly()
-	canAsk := s.Format != "json" && s.Options.Interactive(s.In)
-	if needsConfirmation && canAsk {
+	if !yes && !req.GetValidateOnly() && s.CanAsk() {
 		if err := confirmKeyType(s, req.GetChain()); err != nil {
 			return nil, err
 		}
-	}
-	if needsConfirmation {
 		if printed, err = confirmReplacement(s, req); err != nil {
 			return nil, err
 		}
@@ -109,10 +107,12 @@ func addCertificate(s *session.Session, req *doproxyv1.AddCustomCertificateReque
 	return res, nil
 }
 
-// confirmReplacement asks before other hosts lose their automatic certificates, and returns the warnings that it has printed.
+// confirmReplacement asks before other hosts lose their automatic certificates, and adds the answer to req. It returns the warnings that
+// it has printed.
 func confirmReplacement(s *session.Session, req *doproxyv1.AddCustomCertificateRequest) (printed []string, err error) {
 	dryRun := proto.CloneOf(req)
 	dryRun.ValidateOnly = true
+	dryRun.RemoveSafeguards = true
 	plan, err := s.AddCustomCertificate(s.Ctx, dryRun)
 	if err != nil || len(plan.GetReplacedAutomaticHosts()) == 0 {
 		return nil, err
@@ -124,7 +124,9 @@ func confirmReplacement(s *session.Session, req *doproxyv1.AddCustomCertificateR
 	s.Noticef("to keep a host's automatic certificate, first list all hosts that need one in ingress.https.names")
 	hosts := hostList(plan.GetReplacedAutomaticHosts())
 	question := "Replace the automatic certificate of " + hosts + "?"
-	return plan.GetWarnings(), s.Confirm(question, "to replace the automatic certificate of "+hosts+", add --yes")
+	err = s.Confirm(question, "add --remove-safeguards")
+	req.RemoveSafeguards = err == nil
+	return plan.GetWarnings(), err
 }
 
 // confirmKeyType asks before a certificate is served that many browsers reject.

@@ -39,6 +39,7 @@ func trafficCommand(c *session.CLI) *cobra.Command {
 	}
 	var yes bool
 	command.YesFlag(cmd, &yes)
+	command.RemoveSafeguardsFlag(cmd, &req.RemoveSafeguards)
 	wait := command.WaitFlags(cmd)
 	command.DryRunFlag(cmd, &req.ValidateOnly, "show the first step")
 	cmd.Flags().Int32SliceVar(&req.Steps, "steps", nil, "`percentages` to pass first, such as 10,50")
@@ -75,17 +76,23 @@ func trafficCommand(c *session.CLI) *cobra.Command {
 	return cmd
 }
 
-// beginShift requests a shift. Unless yes is set, it asks first if that makes protected URLs public.
+// beginShift requests a shift. If the cluster rejects it because it makes protected URLs public, a terminal is asked, unless yes is set.
 func beginShift(s *session.Session, req *doproxyv1.ShiftTrafficRequest, yes bool) (*doproxyv1.Split, error) {
-	if !yes && !req.GetValidateOnly() {
-		preview := proto.CloneOf(req)
-		preview.ValidateOnly, preview.RequestId = true, ""
-		if err := s.ConfirmExposure(func() error {
-			_, err := s.ShiftTraffic(s.Ctx, preview)
-			return err
-		}); err != nil {
-			return nil, err
-		}
+	split, err := s.ShiftTraffic(s.Ctx, req)
+	mayAsk := !yes && !req.GetValidateOnly() && s.CanAsk()
+	if !mayAsk || client.ReasonOf(err) != api.ReasonSafeguardRemoved {
+		return split, err
+	}
+
+	req.RemoveSafeguards = true
+	preview := proto.CloneOf(req)
+	preview.ValidateOnly = true
+	preview.RequestId = ""
+	if _, err := s.ShiftTraffic(s.Ctx, preview); err != nil { // it prints the warnings
+		return nil, err
+	}
+	if err := s.Confirm("Remove this protection?", "add --remove-safeguards"); err != nil {
+		return nil, err
 	}
 	return s.ShiftTraffic(s.Ctx, req)
 }

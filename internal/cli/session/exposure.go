@@ -29,7 +29,7 @@ func (s *Session) warnOfExposures(ctx context.Context, method string, request, a
 
 // ConfirmExposure previews a change in a terminal, and prompts if it makes protected URLs public. Elsewhere the change itself warns.
 func (s *Session) ConfirmExposure(dryRun func() error) error {
-	if s.Format == "json" || !s.Options.Interactive(s.In) {
+	if !s.CanAsk() {
 		return nil
 	}
 	if err := dryRun(); err != nil {

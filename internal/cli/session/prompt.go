@@ -14,9 +14,12 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/output"
 )
 
+// CanAsk reports whether Confirm can prompt.
+func (s *Session) CanAsk() bool { return s.Format != "json" && s.Options.Interactive(s.In) }
+
 // Confirm prompts for confirmation and returns nil on yes. Without a terminal, or with -o json, it fails and suggests fix.
 func (s *Session) Confirm(question, fix string) error {
-	if s.Format == "json" || !s.Options.Interactive(s.In) {
+	if !s.CanAsk() {
 		f := clierr.New(clierr.ExitUsage, errors.New("confirmation is required, but there is no terminal; nothing was changed"), fix)
 		f.Op = s.Op
 		return f

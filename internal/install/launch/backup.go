@@ -2,6 +2,7 @@ package launch
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"github.com/doproxy/doproxy/internal/cli"
 	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/model/safeguard"
 	"github.com/doproxy/doproxy/internal/remote/bucket"
 	"github.com/doproxy/doproxy/internal/remote/provision"
 	"github.com/doproxy/doproxy/inventory"
@@ -118,12 +120,42 @@ func (l *launcher) runRestore(ctx context.Context, member *provision.Remote, sta
 		}
 		return doc, err
 	}
-	args := append([]string{"--context", "local", "restore", "-f", "-", "--yes"}, flags...)
-	if _, err := cli.Call(ctx, opts, args...); err != nil && !isFailingPool(err) { // awaitVerdicts reports that
+	args := append([]string{"--context", "local", "restore", "-f", "-", "--yes", "--remove-safeguards"}, flags...)
+	result, err := cli.Call(ctx, opts, args...)
+	if err != nil && !isFailingPool(err) { // awaitVerdicts reports that
 		l.steps.Failed("backup", explain(err))
 		return fmt.Errorf("--backup %s: %w", l.backup.path, err)
 	}
+	for _, text := range removedSafeguards(result) {
+		l.console.Warnf("the backup lacks a safeguard: %s", text)
+	}
 	return nil
+}
+
+// removedSafeguards returns the warnings about safeguards in the JSON output of `doproxy restore`.
+func removedSafeguards(output []byte) (texts []string) {
+	type object struct {
+		Name     string
+		Warnings []struct{ Field, Message string }
+	}
+	var result struct {
+		Applied  []struct{ Pool object }
+		Settings struct{ Settings object }
+	}
+	_ = json.Unmarshal(output, &result) // a command that has failed prints none
+
+	objects := []object{result.Settings.Settings}
+	for _, change := range result.Applied {
+		objects = append(objects, change.Pool)
+	}
+	for _, o := range objects {
+		for _, w := range o.Warnings {
+			if safeguard.IsField(w.Field) {
+				texts = append(texts, o.Name+": "+w.Field+": "+w.Message)
+			}
+		}
+	}
+	return texts
 }
 
 // divergedPools returns the pools whose droplets run another release than the stored one.

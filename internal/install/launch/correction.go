@@ -100,7 +100,7 @@ func (in *invocation) comparePools(ctx context.Context, member dialer, s *pb.Get
 		// A staged backend would be judged by droplets that serve, and there are none.
 		c.requests = append(c.requests, &pb.ApplyRequest{
 			Object: &pb.ApplyRequest_Pool{Pool: file.Sources.Message(&pool)}, Etag: stored[pool.Name].GetEtag(), AtOnce: true,
-			AllowEmpty: file.Sources.AllowsEmpty(pool.Name),
+			AllowEmpty: file.Sources.AllowsEmpty(pool.Name), TurnedOff: file.Sources.TurnedOff(&pool),
 		})
 	}
 

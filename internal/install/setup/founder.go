@@ -46,7 +46,7 @@ func (s *setup) reportDifferences(ctx context.Context, cfg *config.Config) {
 	fix := "preview the file with `doproxy apply --dry-run -f " + shellWord(s.document) + "`, and apply it only if it is current"
 
 	var parts []string
-	plan, err := cli.Call(ctx, s.opts, "apply", "--dry-run", "-f", s.document, ownServer(cfg))
+	plan, err := cli.Call(ctx, s.opts, "apply", "--dry-run", "--remove-safeguards", "-f", s.document, ownServer(cfg))
 	if err == nil {
 		parts, err = changedParts(plan)
 	}

@@ -93,7 +93,7 @@ var changedDefaults = []changedDefault{
 	{
 		key:         "doproxy https add",
 		effect:      "in a script, it fails if it would replace other hosts' automatic certificates",
-		wayOut:      "to replace them, add --yes",
+		wayOut:      "to replace them, add --remove-safeguards",
 		affectsNode: hasAutomaticCertificates,
 	},
 	{

@@ -86,6 +86,14 @@ func OverridingRule(rules []inventory.AccessRule, i int) int {
 	})
 }
 
+// HasLogin reports whether one of a pool's rules asks for a password or a certificate at a canonical path.
+func HasLogin(rules []inventory.AccessRule, path string) bool {
+	return slices.ContainsFunc(rules, func(r inventory.AccessRule) bool {
+		isForPath := inventory.CanonicalPath(r.Path) == path || treatment.PathOf(path).IsCoveredBy(&r)
+		return r.HasCredentials() && isForPath
+	})
+}
+
 // IsPublicPort reports whether a pool has a TCP port to which anyone can connect.
 func IsPublicPort(p *inventory.Pool) bool {
 	return p != nil && p.Backend.TCPPort != 0 && admittedToPort(p, false) != 0

@@ -1860,7 +1860,14 @@ type ApplyRequest struct {
 	AwaitServingOnly bool `protobuf:"varint,26,opt,name=await_serving_only,json=awaitServingOnly,proto3" json:"await_serving_only,omitempty"`
 	// A new pool may have no droplets although desired is unset, as if its file says "min: 0".
 	// Unlike a desired of 0, this does not shrink a pool that exists.
-	AllowEmpty    bool `protobuf:"varint,130,opt,name=allow_empty,json=allowEmpty,proto3" json:"allow_empty,omitempty"`
+	AllowEmpty bool `protobuf:"varint,130,opt,name=allow_empty,json=allowEmpty,proto3" json:"allow_empty,omitempty"`
+	// Accept every removal of a safeguard, which otherwise fails with SAFEGUARD_REMOVED. Setting it on
+	// one request applies it to the whole stream.
+	RemoveSafeguards bool `protobuf:"varint,120,opt,name=remove_safeguards,json=removeSafeguards,proto3" json:"remove_safeguards,omitempty"`
+	// The safeguards that this object turns off on purpose, by their keys in a file, such as
+	// "backend.access" or "limits.cost_hourly". Equivalent to writing "access: []" in a file. It has
+	// no effect on a field that is not empty.
+	TurnedOff     []string `protobuf:"bytes,121,rep,name=turned_off,json=turnedOff,proto3" json:"turned_off,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2002,6 +2009,20 @@ func (x *ApplyRequest) GetAllowEmpty() bool {
 		return x.AllowEmpty
 	}
 	return false
+}
+
+func (x *ApplyRequest) GetRemoveSafeguards() bool {
+	if x != nil {
+		return x.RemoveSafeguards
+	}
+	return false
+}
+
+func (x *ApplyRequest) GetTurnedOff() []string {
+	if x != nil {
+		return x.TurnedOff
+	}
+	return nil
 }
 
 type isApplyRequest_Object interface {
@@ -2615,9 +2636,12 @@ type UpdateSettingsRequest struct {
 	// Dry run: validate the request and return the result without changing anything.
 	ValidateOnly bool `protobuf:"varint,3,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
 	// Optional idempotency key, valid for one hour. See ScalePoolRequest.request_id.
-	RequestId     string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	RequestId string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Accept every removal of a safeguard, which otherwise fails with SAFEGUARD_REMOVED. Clearing a
+	// field that update_mask lists does not need it.
+	RemoveSafeguards bool `protobuf:"varint,120,opt,name=remove_safeguards,json=removeSafeguards,proto3" json:"remove_safeguards,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *UpdateSettingsRequest) Reset() {
@@ -2676,6 +2700,13 @@ func (x *UpdateSettingsRequest) GetRequestId() string {
 		return x.RequestId
 	}
 	return ""
+}
+
+func (x *UpdateSettingsRequest) GetRemoveSafeguards() bool {
+	if x != nil {
+		return x.RemoveSafeguards
+	}
+	return false
 }
 
 type PauseRequest struct {
@@ -3722,7 +3753,7 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\x06filter\x18\x03 \x01(\v2\x17.doproxy.v1.EventFilterB\x03\xe0A\x01R\x06filter\"X\n" +
 	"\x13WatchEventsResponse\x12)\n" +
 	"\x06events\x18\x01 \x03(\v2\x11.doproxy.v1.EventR\x06events\x12\x16\n" +
-	"\x06missed\x18\x02 \x01(\x03R\x06missed\"\xee\x04\n" +
+	"\x06missed\x18\x02 \x01(\x03R\x06missed\"\xc4\x05\n" +
 	"\fApplyRequest\x12&\n" +
 	"\x04pool\x18\x01 \x01(\v2\x10.doproxy.v1.PoolH\x00R\x04pool\x122\n" +
 	"\bsettings\x18\x02 \x01(\v2\x14.doproxy.v1.SettingsH\x00R\bsettings\x12\x17\n" +
@@ -3742,7 +3773,10 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\x14restored_maintenance\x18\x19 \x01(\v2\x1d.doproxy.v1.ManualMaintenanceB\x03\xe0A\x01R\x13restoredMaintenance\x121\n" +
 	"\x12await_serving_only\x18\x1a \x01(\bB\x03\xe0A\x01R\x10awaitServingOnly\x12%\n" +
 	"\vallow_empty\x18\x82\x01 \x01(\bB\x03\xe0A\x01R\n" +
-	"allowEmptyB\b\n" +
+	"allowEmpty\x120\n" +
+	"\x11remove_safeguards\x18x \x01(\bB\x03\xe0A\x01R\x10removeSafeguards\x12\"\n" +
+	"\n" +
+	"turned_off\x18y \x03(\tB\x03\xe0A\x01R\tturnedOffB\b\n" +
 	"\x06object\"\x83\x02\n" +
 	"\rApplyResponse\x12,\n" +
 	"\x04pool\x18\x01 \x01(\v2\x16.doproxy.v1.PoolChangeH\x00R\x04pool\x128\n" +
@@ -3788,14 +3822,15 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"storeError\x12\x12\n" +
 	"\x04kind\x18\b \x01(\tR\x04kindB\b\n" +
 	"\x06object\"\x14\n" +
-	"\x12GetSettingsRequest\"\xde\x01\n" +
+	"\x12GetSettingsRequest\"\x90\x02\n" +
 	"\x15UpdateSettingsRequest\x125\n" +
 	"\bsettings\x18\x01 \x01(\v2\x14.doproxy.v1.SettingsB\x03\xe0A\x02R\bsettings\x12@\n" +
 	"\vupdate_mask\x18\x02 \x01(\v2\x1a.google.protobuf.FieldMaskB\x03\xe0A\x01R\n" +
 	"updateMask\x12(\n" +
 	"\rvalidate_only\x18\x03 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12\"\n" +
 	"\n" +
-	"request_id\x18\x04 \x01(\tB\x03\xe0A\x01R\trequestId\"\x7f\n" +
+	"request_id\x18\x04 \x01(\tB\x03\xe0A\x01R\trequestId\x120\n" +
+	"\x11remove_safeguards\x18x \x01(\bB\x03\xe0A\x01R\x10removeSafeguards\"\x7f\n" +
 	"\fPauseRequest\x12\x1b\n" +
 	"\x06reason\x18\x01 \x01(\tB\x03\xe0A\x01R\x06reason\x12(\n" +
 	"\rvalidate_only\x18\x02 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12(\n" +

@@ -31,9 +31,12 @@ type AddCustomCertificateRequest struct {
 	// Its unencrypted key, as PEM.
 	PrivateKey string `protobuf:"bytes,2,opt,name=private_key,json=privateKey,proto3" json:"private_key,omitempty"`
 	// Dry run: validate the request without changing anything.
-	ValidateOnly  bool `protobuf:"varint,3,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ValidateOnly bool `protobuf:"varint,3,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	// Accept a wildcard that replaces other hosts' automatic certificates, which otherwise fails with
+	// SAFEGUARD_REMOVED.
+	RemoveSafeguards bool `protobuf:"varint,120,opt,name=remove_safeguards,json=removeSafeguards,proto3" json:"remove_safeguards,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *AddCustomCertificateRequest) Reset() {
@@ -83,6 +86,13 @@ func (x *AddCustomCertificateRequest) GetPrivateKey() string {
 func (x *AddCustomCertificateRequest) GetValidateOnly() bool {
 	if x != nil {
 		return x.ValidateOnly
+	}
+	return false
+}
+
+func (x *AddCustomCertificateRequest) GetRemoveSafeguards() bool {
+	if x != nil {
+		return x.RemoveSafeguards
 	}
 	return false
 }
@@ -313,12 +323,13 @@ var File_doproxy_v1_custom_certificate_service_proto protoreflect.FileDescriptor
 const file_doproxy_v1_custom_certificate_service_proto_rawDesc = "" +
 	"\n" +
 	"+doproxy/v1/custom_certificate_service.proto\x12\n" +
-	"doproxy.v1\x1a\x17doproxy/v1/access.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x88\x01\n" +
+	"doproxy.v1\x1a\x17doproxy/v1/access.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xba\x01\n" +
 	"\x1bAddCustomCertificateRequest\x12\x19\n" +
 	"\x05chain\x18\x01 \x01(\tB\x03\xe0A\x02R\x05chain\x12$\n" +
 	"\vprivate_key\x18\x02 \x01(\tB\x03\xe0A\x02R\n" +
 	"privateKey\x12(\n" +
-	"\rvalidate_only\x18\x03 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"\x8a\x02\n" +
+	"\rvalidate_only\x18\x03 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x120\n" +
+	"\x11remove_safeguards\x18x \x01(\bB\x03\xe0A\x01R\x10removeSafeguards\"\x8a\x02\n" +
 	"\x1cAddCustomCertificateResponse\x12\x14\n" +
 	"\x05hosts\x18\x01 \x03(\tR\x05hosts\x12;\n" +
 	"\vexpire_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\n" +

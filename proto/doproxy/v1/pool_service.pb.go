@@ -222,9 +222,12 @@ type UpdatePoolRequest struct {
 	// Apply a backend change to all nodes simultaneously instead of staging it on one node first.
 	AtOnce bool `protobuf:"varint,5,opt,name=at_once,json=atOnce,proto3" json:"at_once,omitempty"`
 	// Optional idempotency key, valid for one hour. See ScalePoolRequest.request_id.
-	RequestId     string `protobuf:"bytes,6,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	RequestId string `protobuf:"bytes,6,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Accept every removal of a safeguard, which otherwise fails with SAFEGUARD_REMOVED. Clearing a
+	// field that update_mask lists does not need it.
+	RemoveSafeguards bool `protobuf:"varint,120,opt,name=remove_safeguards,json=removeSafeguards,proto3" json:"remove_safeguards,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *UpdatePoolRequest) Reset() {
@@ -297,6 +300,13 @@ func (x *UpdatePoolRequest) GetRequestId() string {
 		return x.RequestId
 	}
 	return ""
+}
+
+func (x *UpdatePoolRequest) GetRemoveSafeguards() bool {
+	if x != nil {
+		return x.RemoveSafeguards
+	}
+	return false
 }
 
 type DeletePoolRequest struct {
@@ -1146,7 +1156,7 @@ const file_doproxy_v1_pool_service_proto_rawDesc = "" +
 	"\x11ListPoolsResponse\x12&\n" +
 	"\x05pools\x18\x01 \x03(\v2\x10.doproxy.v1.PoolR\x05pools\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12\x12\n" +
-	"\x04full\x18\x03 \x01(\bR\x04full\"\x96\x02\n" +
+	"\x04full\x18\x03 \x01(\bR\x04full\"\xc8\x02\n" +
 	"\x11UpdatePoolRequest\x12)\n" +
 	"\x04pool\x18\x01 \x01(\v2\x10.doproxy.v1.PoolB\x03\xe0A\x02R\x04pool\x12@\n" +
 	"\vupdate_mask\x18\x02 \x01(\v2\x1a.google.protobuf.FieldMaskB\x03\xe0A\x01R\n" +
@@ -1155,7 +1165,8 @@ const file_doproxy_v1_pool_service_proto_rawDesc = "" +
 	"\rvalidate_only\x18\x04 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12\x1c\n" +
 	"\aat_once\x18\x05 \x01(\bB\x03\xe0A\x01R\x06atOnce\x12\"\n" +
 	"\n" +
-	"request_id\x18\x06 \x01(\tB\x03\xe0A\x01R\trequestId\"\xa4\x01\n" +
+	"request_id\x18\x06 \x01(\tB\x03\xe0A\x01R\trequestId\x120\n" +
+	"\x11remove_safeguards\x18x \x01(\bB\x03\xe0A\x01R\x10removeSafeguards\"\xa4\x01\n" +
 	"\x11DeletePoolRequest\x12(\n" +
 	"\x04name\x18\x01 \x01(\tB\x14\xe0A\x02\xfaA\x0e\n" +
 	"\fdoproxy/PoolR\x04name\x12\x17\n" +

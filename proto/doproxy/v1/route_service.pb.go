@@ -306,9 +306,12 @@ type ShiftTrafficRequest struct {
 	// Dry run: validate the request and return the result without changing anything.
 	ValidateOnly bool `protobuf:"varint,7,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
 	// Optional idempotency key, valid for one hour. See ScalePoolRequest.request_id.
-	RequestId     string `protobuf:"bytes,8,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	RequestId string `protobuf:"bytes,8,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Accept a shift that makes protected URLs public, which otherwise fails with SAFEGUARD_REMOVED.
+	// A rollback does not need it.
+	RemoveSafeguards bool `protobuf:"varint,120,opt,name=remove_safeguards,json=removeSafeguards,proto3" json:"remove_safeguards,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ShiftTrafficRequest) Reset() {
@@ -395,6 +398,13 @@ func (x *ShiftTrafficRequest) GetRequestId() string {
 		return x.RequestId
 	}
 	return ""
+}
+
+func (x *ShiftTrafficRequest) GetRemoveSafeguards() bool {
+	if x != nil {
+		return x.RemoveSafeguards
+	}
+	return false
 }
 
 // The state of a traffic split.
@@ -630,7 +640,7 @@ const file_doproxy_v1_route_service_proto_rawDesc = "" +
 	"\x06source\x18\x03 \x01(\tR\x06source\";\n" +
 	"\x0fGetSplitRequest\x12(\n" +
 	"\x04name\x18\x01 \x01(\tB\x14\xe0A\x02\xfaA\x0e\n" +
-	"\fdoproxy/PoolR\x04name\"\x9e\x02\n" +
+	"\fdoproxy/PoolR\x04name\"\xd0\x02\n" +
 	"\x13ShiftTrafficRequest\x12(\n" +
 	"\x04name\x18\x01 \x01(\tB\x14\xe0A\x02\xfaA\x0e\n" +
 	"\fdoproxy/PoolR\x04name\x12\x1b\n" +
@@ -641,7 +651,8 @@ const file_doproxy_v1_route_service_proto_rawDesc = "" +
 	"\x05force\x18\x06 \x01(\bB\x03\xe0A\x01R\x05force\x12(\n" +
 	"\rvalidate_only\x18\a \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12\"\n" +
 	"\n" +
-	"request_id\x18\b \x01(\tB\x03\xe0A\x01R\trequestId\"\xcc\x03\n" +
+	"request_id\x18\b \x01(\tB\x03\xe0A\x01R\trequestId\x120\n" +
+	"\x11remove_safeguards\x18x \x01(\bB\x03\xe0A\x01R\x10removeSafeguards\"\xcc\x03\n" +
 	"\x05Split\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12.\n" +
 	"\x06shares\x18\x02 \x03(\v2\x16.doproxy.v1.SplitShareR\x06shares\x129\n" +

@@ -14,6 +14,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/internal/model/safeguard"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
@@ -41,6 +42,9 @@ type applyRequest struct {
 	mutation txn.Mutation
 	// poolNames lists the pools of the whole request, even in the partition that has only the settings.
 	poolNames []string
+	// named are the removals of safeguards that the request asks for.
+	named        safeguard.Named
+	isFromBackup bool
 	// resultBytes has the stored size of each pool's response, if the request has an ID.
 	resultBytes map[string]int
 }
@@ -112,7 +116,7 @@ func (s *Service) validateApply(ctx context.Context, st *inventory.State, a appl
 	if err != nil {
 		return all, nil, err
 	}
-	if err := s.Editor.CheckRisks(ctx, st, a.pools, all.pools); err != nil {
+	if err := cmp.Or(s.Editor.CheckRisks(ctx, st, a.pools, all.pools), txn.CheckSafeguards(s.Store, st, &d)); err != nil {
 		return all, nil, err
 	}
 	unreported := *found // WarnAll reports some conflicts only once
@@ -128,7 +132,7 @@ type applyPlan struct {
 
 // receiveApply reads and checks the requests one by one.
 func receiveApply(stream grpc.BidiStreamingServer[pb.ApplyRequest, pb.ApplyResponse]) (applyRequest, error) {
-	a := applyRequest{mutation: txn.Mutation{Target: "apply"}}
+	a := applyRequest{mutation: txn.Mutation{Target: "apply"}, named: safeguard.Named{Written: map[string][]string{}}}
 	var v api.Violations
 	seen, size, lookups := map[string]bool{}, 0, releaser.Lookups{}
 	for n := 0; ; n++ {
@@ -175,6 +179,24 @@ func (a *applyRequest) addToMutation(v *api.Violations, req *pb.ApplyRequest) {
 	m.RequestID = cmp.Or(m.RequestID, id)
 	m.AddContent(req)
 	v.Check(id == "" || id == m.RequestID, "request_id", id, "differs from that of an earlier object: use one ID for the whole call")
+
+	a.isFromBackup = a.isFromBackup || req.GetFromBackup()
+	a.named.All = a.named.All || req.GetRemoveSafeguards()
+	a.named.Written[api.ID(req.GetPool().GetName())] = req.GetTurnedOff()
+}
+
+// namedRemovals returns the safeguards that the request may remove. A recovery is never rejected, and only gets their warnings. That is a
+// request that completes a rebuilt pool, or a restore into a cluster that is new or has lost its settings.
+func (a *applyRequest) namedRemovals(st *inventory.State) safeguard.Named {
+	completesRebuild := slices.ContainsFunc(a.pools, func(w *edit.PoolRequest) bool {
+		p := st.Pools.Get(w.Spec.Name)
+		return w.Deploy == nil && p != nil && p.AwaitsSpec()
+	})
+	isEmpty := st.Pools.Len() == 0 || st.Settings.Mod == 0
+	if completesRebuild || a.isFromBackup && isEmpty {
+		return safeguard.Named{All: true}
+	}
+	return a.named
 }
 
 func sendAll(stream grpc.BidiStreamingServer[pb.ApplyRequest, pb.ApplyResponse], answers []*pb.ApplyResponse) error {
@@ -190,6 +212,7 @@ func sendAll(stream grpc.BidiStreamingServer[pb.ApplyRequest, pb.ApplyResponse],
 func (s *Service) decideApply(ctx context.Context, st *inventory.State, a applyRequest, dryRun bool) (
 	d txn.Decision[applyPlan], err error,
 ) {
+	d.Named = a.namedRemovals(st)
 	plan, settings := &d.Result, st.Settings
 	if a.settings != nil {
 		response, event, err := s.planSettings(st, a.settings, &d.Txn)
@@ -244,6 +267,7 @@ func (s *Service) decideApply(ctx context.Context, st *inventory.State, a applyR
 			return d, err
 		}
 		response.Notes = append(response.Notes, warning.NoteKeptMaintenance(next)...)
+		response.Notes = append(response.Notes, warning.NoteChangedLimit(st, p, next)...)
 		response.Pool.Warnings = append(response.Pool.Warnings, warning.ForRecovery(st, p, next, a.pools[i].IsRestore())...)
 		if !dryRun && a.pools[i].Deploy == nil { // a restore is previewed before the cluster has the backup's key
 			response.Pool.Warnings = append(response.Pool.Warnings, warning.ForLostUnitToken(st, next)...)

@@ -14,9 +14,11 @@ import (
 	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/hostcert"
 	"github.com/doproxy/doproxy/internal/model/lists"
+	"github.com/doproxy/doproxy/internal/model/safeguard"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/internal/phrase"
 	"github.com/doproxy/doproxy/server/internal/txn"
 	"github.com/doproxy/doproxy/server/internal/warning"
 )
@@ -59,10 +61,23 @@ func (s *CustomCertificates) AddCustomCertificate(ctx context.Context, req *pb.A
 		d.Result = &pb.AddCustomCertificateResponse{Hosts: c.names, ExpireTime: api.Timestamp(c.leaf.NotAfter)}
 		d.Result.Warnings = slices.Concat(c.warnings, c.replacements(st), warning.ForCertificates(st, &after, now))
 		d.Result.ReplacedAutomaticHosts = hostcert.ReplacedByWildcard(hostcert.New(st, now), hostcert.New(&after, now))
+		d.Named.All = req.GetRemoveSafeguards()
+		d.Removals = lostRenewals(d.Result.GetReplacedAutomaticHosts())
 		d.Result.HttpsEnabled, err = s.enableHTTPS(st, &d.Txn)
 		return d, err
 	})
 	return out.Result, err
+}
+
+// lostRenewals returns the removal of automatic HTTPS from hosts that a new certificate does not name, if there are any.
+func lostRenewals(hosts []string) []safeguard.Removal {
+	if len(hosts) == 0 {
+		return nil
+	}
+	return []safeguard.Removal{{
+		Field: safeguard.HTTPSField, Subject: "the automatic certificate of " + phrase.ShortList(hosts),
+		Consequence: "is replaced by this wildcard, which is never renewed: to keep it, list the host in ingress.https.names",
+	}}
 }
 
 // enableHTTPS makes t turn on HTTPS for custom certificates if it is off.

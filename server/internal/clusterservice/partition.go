@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/safeguard"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/server/internal/edit"
 )
@@ -69,10 +70,12 @@ func partition(pools inventory.Pools, a applyRequest, next []*inventory.Pool) ([
 	for _, w := range a.pools {
 		wanted[w.Spec.Name] = w
 	}
-	parts, placed := []applyRequest{{settings: a.settings, poolNames: a.poolNames}}, load{}
+	// The whole request has passed the check of its safeguards, and must not stop halfway because of a state between its parts.
+	checked := safeguard.Named{All: true}
+	parts, placed := []applyRequest{{settings: a.settings, poolNames: a.poolNames, named: checked}}, load{}
 	place := func(group []*inventory.Pool, more load) {
 		if placed.ops > 0 && !placed.plus(more).fits() {
-			parts, placed = append(parts, applyRequest{}), load{}
+			parts, placed = append(parts, applyRequest{named: checked}), load{}
 		}
 		last := &parts[len(parts)-1]
 		for _, p := range group {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/change"
+	"github.com/doproxy/doproxy/internal/model/safeguard"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -67,6 +68,7 @@ func (s *Service) UpdateSettings(ctx context.Context, req *pb.UpdateSettingsRequ
 			return d, err
 		}
 		found.WarnSettings(changed.Settings)
+		d.Named = namedInUpdate(req, body)
 		d.Operation = txn.Awaiting(change.ForSettings(requestedSections(req), changed.Settings)...)
 		d.Result, d.Event, hasNewLimits = changed.Settings, event, edit.ChangesLimits(changed)
 		d.Result.Warnings = append(d.Result.Warnings, warning.ForWebhooks(st, d.Result, nil)...)
@@ -76,6 +78,15 @@ func (s *Service) UpdateSettings(ctx context.Context, req *pb.UpdateSettingsRequ
 		s.Editor.RestartDeadlines(ctx, "")
 	}
 	return out.Result, err
+}
+
+// namedInUpdate returns the removals of safeguards that an update of the settings names.
+func namedInUpdate(req *pb.UpdateSettingsRequest, body patch.Body) safeguard.Named {
+	named := body.Named("", req.GetUpdateMask(), req.GetRemoveSafeguards())
+	if req.GetSettings().GetIngress().GetHttps().GetHsts() != nil { // a duration of zero is not among the body's zeros
+		named.Written[""] = append(named.Written[""], safeguard.HSTSField)
+	}
+	return named
 }
 
 // requestedSettings returns the settings of a request. Pinned addresses stay unless the request removes them explicitly: with

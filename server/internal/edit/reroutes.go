@@ -23,7 +23,9 @@ const noPool = "~"
 func (e *Editor) WarnOfReroutes(changed []*pb.Pool, st *inventory.State, next ...*inventory.Pool) {
 	plan := planRoutes(st, next)
 	warnOfSplits(changed, st, plan.pools)
-	for _, r := range slices.Concat(routing.Reroutes(plan.before, append(plan.after, routing.Pool{Name: noPool})), plan.movedPorts()) {
+	moved := slices.Concat(routing.Reroutes(plan.before, append(plan.after, routing.Pool{Name: noPool})), plan.movedPorts())
+	isHarmless := func(r routing.Reroute) bool { return r.To != noPool && isEmptyCatchAll(st, r.From) }
+	for _, r := range slices.DeleteFunc(moved, isHarmless) {
 		said := prose.List(r.Requests, maxRoutesShown)
 		w := &pb.PoolWarning{Field: "backend", FromPool: api.PoolName(r.From), ToPool: api.PoolName(r.To), Requests: r.Requests}
 		i := slices.IndexFunc(changed, func(p *pb.Pool) bool { return p.GetName() == w.ToPool })
@@ -45,6 +47,16 @@ func (e *Editor) WarnOfReroutes(changed []*pb.Pool, st *inventory.State, next ..
 			changed[i].Warnings = append(changed[i].Warnings, w)
 		}
 	}
+}
+
+// isEmptyCatchAll reports whether a stored pool claims no host, path or port and serves nothing, so that no request can be taken from it.
+func isEmptyCatchAll(st *inventory.State, name string) bool {
+	p := st.Pools.Get(name)
+	if p == nil || p.StartsOnDemand() {
+		return false
+	}
+	claims := len(p.Backend.Hosts) + len(p.Backend.Paths) + len(p.Backend.Routes) + int(p.Backend.TCPPort)
+	return claims == 0 && serving.AreRoutesAtZero(st.Pools, p) && len(serving.ServersOfRoutes(st, p)) == 0
 }
 
 // movedPorts returns the TCP ports that go from one pool to another. A port belongs to one frontend, so it cannot be pending.

@@ -13,6 +13,10 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/lists"
+	"github.com/doproxy/doproxy/internal/model/safeguard"
 )
 
 // Body describes the JSON of an update whose caller wrote no mask. It is zero for every other call.
@@ -85,6 +89,13 @@ func (b Body) WrittenMask(mask *fieldmaskpb.FieldMask) *fieldmaskpb.FieldMask {
 		return nil
 	}
 	return mask
+}
+
+// Named returns the removals of safeguards that an update names: all, or those of the fields in its mask and its zeros. pool is empty
+// for the settings.
+func (b Body) Named(pool string, mask *fieldmaskpb.FieldMask, all bool) safeguard.Named {
+	written := lists.Map(slices.Concat(mask.GetPaths(), b.Zeros), api.FilePath)
+	return safeguard.Named{All: all, Written: map[string][]string{pool: written}}
 }
 
 // Content returns what a retry must repeat besides the request's message.

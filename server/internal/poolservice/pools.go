@@ -115,6 +115,7 @@ func (s *Service) DeletePool(ctx context.Context, req *pb.DeletePoolRequest) (*e
 			}
 		}
 		d.Txn.Add(inventory.Delete(s.Store.Keys, p))
+		d.Named.All = true // deleting a pool names its rules
 		// The leader records droplets under a guard on the pool's record.
 		if droplets := append(st.PoolDroplets(name), st.PoolKept(name)...); len(droplets) > 0 || p.Desired > 0 || len(p.Import) > 0 {
 			if m.DryRun { // the caller may be about to remove the droplets, and must know the consequences first

@@ -39,6 +39,7 @@ func (s *Service) UpdatePool(ctx context.Context, req *pb.UpdatePoolRequest) (*p
 			return d, err
 		}
 		wanted.Lookups = lookups
+		d.Named = body.Named(name, req.GetUpdateMask(), req.GetRemoveSafeguards())
 		next, err := s.Editor.PlanPool(ctx, st, wanted, &d.Txn)
 		if err != nil {
 			return d, err

@@ -66,6 +66,7 @@ func (s *Service) ShiftTraffic(ctx context.Context, req *pb.ShiftTrafficRequest)
 			d.Event = beginShift(p, next.Shift)
 		}
 		s.Store.PutPool(&d.Txn, p, &next)
+		d.Named.All = req.GetRemoveSafeguards() || req.GetRollback()
 		shift := cmp.Or(next.Shift, new(inventory.Shift))
 		d.Operation = txn.Awaiting(change.Step{Kind: change.Shift, Pool: p.Name, Time: shift.Started, Subject: shift.RollbackReason})
 		d.Result = splitToProto(st, &next)

@@ -16,8 +16,7 @@ import (
 // maxExposureBytes keeps the warnings of one response within the header limits of gRPC clients.
 const maxExposureBytes = 4096
 
-// reportExposures warns the caller of the protected URLs that a transaction makes public, and returns their events. Every mutation passes
-// here, so a new one needs no check of its own.
+// reportExposures warns the caller of the protected URLs that a transaction makes public, and returns their events.
 func (s *Store) reportExposures(ctx context.Context, before *inventory.State, ops []inventory.Op) (events []*inventory.Event) {
 	if !access.HasRules(before) {
 		return nil

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/safeguard"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/server/internal/apierror"
@@ -33,6 +34,9 @@ type Decision[A any] struct {
 	ReplacesUnreadable bool
 	// IsRolloutControl allows the transaction beside a node below inventory.MinLevel, which must block no rollback and no restart.
 	IsRolloutControl bool
+	// Named are the safeguards that the transaction may remove. Run finds those of pools and settings, and Removals has any others.
+	Named    safeguard.Named
+	Removals []safeguard.Removal
 	// Operation is set by a call that starts lasting work. Run puts its name in a Result that has the field "operation".
 	Operation *Operation
 }
@@ -98,7 +102,7 @@ func (r runner[A]) attempt(ctx context.Context, try int) (Outcome[A], error) {
 
 	d, err := r.decide(st)
 	if err == nil && !d.ReplacesUnreadable {
-		err = r.store.check(st, d.Txn, d.IsRolloutControl)
+		err = cmp.Or(r.store.check(st, d.Txn, d.IsRolloutControl), CheckSafeguards(r.store, st, &d))
 	}
 	if err != nil && !isCaughtUp {
 		return none, errRetry // the mirror may lack what the request depends on

@@ -6,16 +6,15 @@ import (
 
 	"github.com/doproxy/doproxy/internal/model/access"
 	"github.com/doproxy/doproxy/internal/model/conflict"
+	"github.com/doproxy/doproxy/internal/model/safeguard"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// exposures returns the protected URLs that a change makes public, and the ports that it opens in the load balancers' firewall.
+// exposures returns the safeguards that a change removes, and the ports that it opens in the load balancers' firewall.
 func exposures(before, after *inventory.State) (all []conflict.Conflict) {
-	for _, e := range access.Exposures(before, after) {
-		all = append(all, conflict.Conflict{
-			Pool: e.To, Field: e.Field(), Value: e.Subject(), Message: e.Consequence(), IsDisruptive: true,
-		})
+	for _, r := range safeguard.Removals(before, after) {
+		all = append(all, conflict.Conflict{Pool: r.Pool, Field: r.Field, Value: r.Subject, Message: r.Consequence, IsDisruptive: true})
 	}
 	if !after.Settings.ManagesFirewalls() {
 		return all

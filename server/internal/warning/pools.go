@@ -14,7 +14,7 @@ import (
 // after the change.
 func ForPoolChange(st *inventory.State, settings *inventory.Settings, before, next *inventory.Pool) []*pb.PoolWarning {
 	now := time.Now()
-	return slices.Concat(ForPool(st, next), changedUnits(st, before, next), changedLimit(st, before, next), poolLosses(before, next),
+	return slices.Concat(ForPool(st, next), changedUnits(st, before, next), poolLosses(before, next),
 		skippedHosts(st, settings, before, next), unusedFirewall(settings, next), unreachableRegions(st, next),
 		missingSSHKey(settings, before, next), ForScaleToZero(st, before, next), failedBefore(st, before, next),
 		lowerMax(st, before, next, now), endedOverride(before, next, now))

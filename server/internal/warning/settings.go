@@ -13,8 +13,8 @@ import (
 	"github.com/doproxy/doproxy/server/internal/phrase"
 )
 
-// ForSettings names the consequence of everything that a change removes from the settings. A section of a file replaces the whole
-// section, so a key that was only omitted is removed too.
+// ForSettings names the consequence of what a change removes from the settings, except whole safeguards, which FindConflicts reports. A
+// section of a file replaces the whole section, so a key that was only omitted is removed too.
 func ForSettings(st *inventory.State, next *inventory.Settings) []*pb.SettingsWarning {
 	var w warningList
 	was, is := &st.Settings.Ingress, &next.Ingress
@@ -37,9 +37,6 @@ func ForSettings(st *inventory.State, next *inventory.Settings) []*pb.SettingsWa
 	hookName := func(h inventory.Webhook) string { return h.Name }
 	w.removed("notifications.webhooks", missing(st.Settings.Webhooks(), next.Webhooks(), hookName),
 		"events are no longer sent to webhook %s")
-	if limit := st.Settings.Limits.CostHourly; limit > 0 && next.Limits.CostHourly == 0 {
-		w.removed("limits.cost_hourly", []string{limit.String()}, "the limit of %s an hour is removed")
-	}
 	if limit := st.Settings.Limits.LeavePercent; limit > 0 && next.Limits.LeavePercent == 0 {
 		w.removed("limits.leave_percent", []string{fmt.Sprint(limit, "%")},
 			"the limit of %s is removed: any number of droplets may drain together")
@@ -91,12 +88,7 @@ func (w *warningList) loadBalancers(st *inventory.State, is *inventory.LoadBalan
 // https adds the warnings about certificates.
 func (w *warningList) https(st *inventory.State, next *inventory.Settings) {
 	was, is := st.Settings.Ingress.HTTPS, next.Ingress.HTTPS
-	if was == nil {
-		return
-	}
-	if is == nil {
-		w.removed("ingress.https", []string{cmp.Or(phrase.ShortList(st.SiteNames()), "all hosts")},
-			"automatic HTTPS is turned off for %s: https:// requests fail unless haproxy.certificate covers them")
+	if was == nil || is == nil {
 		return
 	}
 	before, now := cmp.Or(was.Directory, inventory.LetsEncrypt), cmp.Or(is.Directory, inventory.LetsEncrypt)
@@ -119,8 +111,11 @@ func missing[T any](before, after []T, name func(T) string) (names []string) {
 	return names
 }
 
-// uncovered returns the networks of before that no network of after contains.
+// uncovered returns the networks of before that no network of after contains. An empty after removes a safeguard instead.
 func uncovered(before, after []inventory.Network) (names []string) {
+	if len(after) == 0 {
+		return nil
+	}
 	for _, n := range before {
 		if !slices.ContainsFunc(after, func(other inventory.Network) bool { return other.Bits() <= n.Bits() && other.Contains(n.Addr()) }) {
 			names = append(names, n.String())
