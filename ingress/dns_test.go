@@ -211,7 +211,7 @@ func TestPlanDNS(t *testing.T) {
 			s.records(ago(time.Second), record(1, "192.0.2.1"), record(2, "192.0.2.2"), record(3, "198.51.100.1"))
 		}, "www.example.com [192.0.2.1#1, 192.0.2.2#2, 192.0.2.3#3 leaving, 192.0.2.3 asked]; create 192.0.2.3"},
 		{"another TTL", func(s *scene) { s.dns(web1, web2, web3); s.State.Settings.Ingress.DNS[0].TTL = 300 }, "ttl 1 300; ttl 2 300; ttl 3 300"},
-		{"taken out of the settings", func(s *scene) { s.dns(web1, web2, web3); s.State.Settings.Ingress.DNS = nil }, "forget www.example.com"},
+		{"taken out of the settings", func(s *scene) { s.dns(web1, web2, web3); s.State.Settings.Ingress.DNS = nil }, "www.example.com []"},
 	})
 }
 

@@ -65,9 +65,12 @@ func awaitsSettings(p *pass, was *inventory.DNSRecords) bool {
 func forgetName(p *pass, was *inventory.DNSRecords, why string) {
 	p.out.Groups = append(p.out.Groups, Group{
 		Writes: []Write{{DNS: was, Delete: true}},
-		Events: []inventory.Event{{Time: p.now, Type: condition.DNSForgotten,
-			Message: fmt.Sprintf("%s %s: its %d records remain at DigitalOcean", was.FQDN, why, len(was.Records))}},
+		Events: []inventory.Event{{Time: p.now, Type: condition.DNSForgotten, Message: remainText(was, why)}},
 	})
+}
+
+func remainText(was *inventory.DNSRecords, why string) string {
+	return fmt.Sprintf("%s %s: its %d records remain at DigitalOcean", was.FQDN, why, len(was.Records))
 }
 
 func newNamePlanner(p *pass, n inventory.DNSName) *namePlanner {
@@ -95,6 +98,7 @@ func (d *namePlanner) planName() {
 		}
 		d.next = *d.was
 		d.next.Records = slices.Clone(d.was.Records)
+		d.reclaimAbandoned()
 	}
 	if l := d.f.list; l != nil {
 		d.listed = map[int64]cloud.DNSRecord{}

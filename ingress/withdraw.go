@@ -13,18 +13,21 @@ import (
 
 // planRemovedName decides about a name that is no longer in the settings. Its records remain, unless the change marked them all as leaving.
 func planRemovedName(p *pass, was *inventory.DNSRecords) {
-	staysPublished := len(was.Records) == 0 || slices.ContainsFunc(was.Records, func(r inventory.DNSRecord) bool { return !r.Leaving })
+	name := inventory.DNSName{Domain: was.Domain, Name: "@"}
+	if label, isBelow := strings.CutSuffix(was.FQDN, "."+was.Domain); isBelow {
+		name.Name = label
+	}
+	d := newNamePlanner(p, name)
+
+	staysPublished := slices.ContainsFunc(was.Records, func(r inventory.DNSRecord) bool { return !r.Leaving })
 	switch {
+	case len(was.Records) == 0:
+		d.watchAbandoned()
 	case !staysPublished:
-		name := inventory.DNSName{Domain: was.Domain, Name: "@"}
-		if label, isBelow := strings.CutSuffix(was.FQDN, "."+was.Domain); isBelow {
-			name.Name = label
-		}
-		d := newNamePlanner(p, name)
 		d.withdrawRecords()
 		d.listRecords()
 	case !awaitsSettings(p, was):
-		forgetName(p, was, "is no longer in ingress.dns")
+		d.abandonRecords("is no longer in ingress.dns")
 	}
 }
 
@@ -55,7 +58,7 @@ func (d *namePlanner) withdrawRecords() {
 		d.dnsEventf(condition.DNSRemoved, "", "this cluster's records were removed: %s", d.was.Records[0].Reason)
 		d.out.Groups = append(d.out.Groups, Group{Writes: []Write{{DNS: d.was, Delete: true}}, Events: d.events})
 	case len(d.foreignRecords()) == 0:
-		forgetName(d.pass, d.was, "is no longer in ingress.dns, and resolves to no other machine")
+		d.abandonRecords("is no longer in ingress.dns, and resolves to no other machine")
 	default:
 		for _, x := range own {
 			d.withdrawRecord(x)

@@ -15,7 +15,7 @@ func TestPlanWithdraws(t *testing.T) {
 	}
 	check(t, []test{
 		{"beside another machine", func(s *scene) { withdraw(s); s.records(ago(time.Second), own, other) }, "delete 1"},
-		{"not the only record", func(s *scene) { withdraw(s); s.records(ago(time.Second), own) }, "forget www.example.com"},
+		{"not the only record", func(s *scene) { withdraw(s); s.records(ago(time.Second), own) }, "www.example.com []"},
 		{"done", func(s *scene) { withdraw(s); s.records(ago(time.Second), other) }, "forget www.example.com"},
 		{"not by an old list", func(s *scene) { withdraw(s); s.records(ago(20*time.Second), own, other) }, "records www.example.com"},
 		{"not during a pause", func(s *scene) {

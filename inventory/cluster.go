@@ -201,6 +201,8 @@ type DNSRecords struct {
 	Domain  string      `json:"domain"`
 	Records []DNSRecord `json:"records,omitempty"`
 	Error   string      `json:"error,omitempty"` // of the last attempt
+	// Abandoned are the records of a name that has left the settings. They are only reported.
+	Abandoned []DNSRecord `json:"abandoned,omitempty"`
 
 	Mod Revision `json:"-"`
 

@@ -272,3 +272,13 @@ var launchOperations = []operation{
 
 // LaunchScopes returns the scopes that an Account needs beside LeastScopes, sorted.
 func LaunchScopes() []string { return scopesOf(launchOperations) }
+
+// Records returns the A and AAAA records of a name, as Client.Records does.
+func (a *Account) Records(ctx context.Context, domain, name string) ([]cloud.DNSRecord, error) {
+	return a.c.Records(ctx, domain, name)
+}
+
+// DeleteRecord deletes a DNS record, as Client.DeleteRecord does.
+func (a *Account) DeleteRecord(ctx context.Context, domain string, id int64) error {
+	return a.c.DeleteRecord(ctx, domain, id)
+}

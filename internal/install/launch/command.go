@@ -105,7 +105,7 @@ func DeleteCommand(opts cli.Options) *cobra.Command { return newDeleteCommand(op
 func newDeleteCommand(opts cli.Options, times timing) *cobra.Command {
 	q := &request{isUndo: true}
 	cmd := &cobra.Command{
-		Use: "delete NAME", Short: "Delete a launched cluster, with its reserved IP and its pools' droplets",
+		Use: "delete NAME", Short: "Delete a launched cluster, with its reserved IP, DNS records and pools' droplets",
 		Example: "  doproxy cluster delete " + defaultName + " --dry-run",
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {

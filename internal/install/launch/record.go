@@ -62,6 +62,8 @@ type record struct {
 	IsUndone bool     `json:"undone,omitempty"`
 	Tags     []string `json:"tags,omitempty"`
 	Kept     []int64  `json:"kept,omitempty"`
+	// Records are the DNS records that the undo deletes.
+	Records []dnsRecord `json:"dns_records,omitempty"`
 	// IsEmptied says that an undo has deleted the droplets, so that the next one may find nothing of the cluster.
 	IsEmptied bool `json:"emptied,omitempty"`
 }

@@ -35,7 +35,9 @@ type remains struct {
 	firewall     *cloudaccess.Firewall
 	fingerprints []string // of login keys
 	tags         []string
-	dns          []string // names whose records stay
+	// records are the cluster's DNS records that point at its load balancers, and keptRecords describes its others.
+	records     []dnsRecord
+	keptRecords []string
 	// poolFirewalls are those that the leader created.
 	poolFirewalls []cloudaccess.Firewall
 	// others are the remaining resources that stay, each with the reason and what to do.
@@ -43,7 +45,7 @@ type remains struct {
 }
 
 func (r *remains) isEmpty() bool {
-	return len(r.machines)+len(r.pooled)+len(r.addresses)+len(r.fingerprints)+len(r.tags)+len(r.firewalls()) == 0
+	return len(r.machines)+len(r.pooled)+len(r.addresses)+len(r.fingerprints)+len(r.tags)+len(r.firewalls())+len(r.records) == 0
 }
 
 // findRemains finds what launch has made, from the record and from the account alone. member is a load balancer that answers for the
@@ -81,10 +83,9 @@ func (u *undoer) findRemains(ctx context.Context, deletesPools bool) (*remains, 
 	r.uid = cmp.Or(known.UID, s.markedUID(u.cluster))
 	if now != nil {
 		r.uid = now.Uid
-		for _, record := range now.DnsRecords {
-			r.dns = append(r.dns, record.Fqdn)
-		}
 	}
+	r.records = slices.Clone(known.Records)
+	r.addRecords(now)
 	if r.uid != "" {
 		err = cmp.Or(u.findPooled(ctx, r, &known, member, deletesPools), u.findGrantedKeys(ctx, r))
 	} else if known.Founder != "" || !u.folder.isKnown() && (len(r.machines) > 0 || r.firewall != nil) {

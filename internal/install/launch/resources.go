@@ -28,6 +28,8 @@ type cloudAccount interface {
 	cloudaccess.Firewalls
 	cloudaccess.Keys
 	ReservedIPv4s(ctx context.Context) ([]cloud.ReservedIP, error)
+	Records(ctx context.Context, domain, name string) ([]cloud.DNSRecord, error)
+	DeleteRecord(ctx context.Context, domain string, id int64) error
 	ReservedIPLimit(ctx context.Context) (int, error)
 	MonthlyPrices(ctx context.Context) (map[string]inventory.MicroDollars, error)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/internal/cli"
 	"github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/remote/cloudaccess"
 	"github.com/doproxy/doproxy/internal/remote/provision"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -91,8 +92,9 @@ func (u *undoer) recordPlan(r *remains) error {
 	}
 	return u.folder.change(func(k *record) {
 		k.UID, k.Tags = r.uid, r.tags
+		k.Records = r.records
 		if !r.isUnclear {
-			k.IsUndone, k.Kept = true, append(k.Kept, ids(r.staying)...)
+			k.IsUndone, k.Kept = true, lists.Set(k.Kept, ids(r.staying))
 		}
 	})
 }
@@ -123,7 +125,14 @@ func (u *undoer) resumeCluster(ctx context.Context, member *provision.Remote) (i
 
 // deleteMachines deletes the planned load balancers. They go first, so that none of them creates droplets again.
 func (u *undoer) deleteMachines(ctx context.Context, r *remains, member *provision.Remote) error {
-	r.wasChanging = member != nil && isChanging(statusOf(ctx, member))
+	if member != nil {
+		paused := statusOf(ctx, member)
+		r.wasChanging = isChanging(paused)
+		r.addRecords(paused) // the leader may have created one since the plan
+		if err := u.recordPlan(r); err != nil {
+			return err
+		}
+	}
 	if r.isUnclear { // so that a later run finds the droplets that stay
 		if err := u.repeat(ctx, func() error { return u.account.CreateTag(ctx, uidMarker(u.cluster, r.uid)) }); err != nil {
 			return err
@@ -134,6 +143,9 @@ func (u *undoer) deleteMachines(ctx context.Context, r *remains, member *provisi
 
 // removeRest removes what is left after the planned load balancers.
 func (u *undoer) removeRest(ctx context.Context, r *remains) error {
+	if err := u.deleteRecords(ctx, r); err != nil {
+		return err
+	}
 	if err := u.deleteLateMachines(ctx, r); err != nil {
 		return err
 	}
@@ -285,6 +297,9 @@ func (u *undoer) showRemains(r *remains) {
 	for _, address := range r.addresses {
 		rows = append(rows, []string{"reserved IP", address.String()})
 	}
+	for _, record := range r.records {
+		rows = append(rows, []string{"DNS record", record.FQDN, record.Address.String()})
+	}
 	for _, f := range r.firewalls() {
 		rows = append(rows, []string{"firewall", f.Name})
 	}
@@ -324,8 +339,9 @@ func (u *undoer) endUndo(r *remains, isDone bool) error {
 		u.console.Noticef("these droplets are kept because they are protected or older than the cluster: %s", strings.Join(names(r.staying),
 			", "))
 	}
-	if len(r.dns) > 0 {
-		u.console.Warnf("the DNS records of these names are kept and will point to released addresses: %s", strings.Join(r.dns, ", "))
+	if len(r.keptRecords) > 0 {
+		u.console.Warnf("these DNS records are kept, so delete them unless their addresses are still yours: %s",
+			strings.Join(r.keptRecords, ", "))
 	}
 	for _, other := range r.others {
 		u.console.Warnf("not removed: %s", other)

@@ -381,6 +381,9 @@ type shell struct {
 	settings *doproxyv1.Settings
 	unready  []string // of every node
 	updates  string   // the output of os-updates
+	// records and conditions are those of the status.
+	records    []*doproxyv1.DnsRecord
+	conditions []*doproxyv1.Condition
 	// hasNoLeader says that the store has lost its quorum. recovered is the machine that has restored it, and rejoined counts the members
 	// that have joined again since.
 	hasNoLeader bool
@@ -654,6 +657,8 @@ func (f *fakeCluster) GetStatus(context.Context, *doproxyv1.GetStatusRequest) (*
 		}
 	}
 	status := &doproxyv1.GetStatusResponse{Uid: testUID, Settings: f.s.settings, Pause: f.s.pause.Load()}
+	status.DnsRecords = f.s.records
+	status.Conditions = f.s.conditions
 	if f.s.founded > 1 && f.s.wasLost && !f.s.isRebuilt {
 		status.Uid = "01NEWUID"
 	}

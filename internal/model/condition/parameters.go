@@ -3,12 +3,14 @@ package condition
 // Names of parameters.
 const (
 	ParameterCount     = "count"      // how many events were dropped
+	ParameterDomain    = "domain"     // the domain that has a DNS record
 	ParameterDropletID = "droplet_id" // the droplet that was to be imported
 	ParameterField     = "field"      // the template's field that has the problem
-	ParameterHost      = "host"       // the name that a certificate is for
+	ParameterHost      = "host"       // the name that a certificate or DNS record is for
 	ParameterMissing   = "missing"    // "true" if DigitalOcean has no such droplet, otherwise "false"
 	ParameterNodes     = "nodes"      // names of nodes, separated by commas
 	ParameterReason    = "reason"     // why the droplet was not imported
+	ParameterRecordID  = "record_id"  // DigitalOcean's ID of a DNS record
 	ParameterVariant   = "variant"
 	ParameterWebhook   = "webhook"
 )

@@ -12,6 +12,7 @@ const (
 	IngressProxied    inventory.EventType = "ingress.proxied"
 	IngressStays      inventory.EventType = "ingress.stays"
 	IngressWaiting    inventory.EventType = "ingress.waiting"
+	DNSAbandoned      inventory.EventType = "dns.abandoned"
 	DNSFailing        inventory.EventType = "dns.failing"
 	DNSForeign        inventory.EventType = "dns.foreign"
 	DNSHeld           inventory.EventType = "dns.held"
@@ -111,6 +112,12 @@ var ingressTypes = []Entry{
 		Fix:        "Correct the cause in the message.",
 		Parameters: []string{inventory.ParameterAddress},
 		Guide:      Guide{Links: []Link{ToAddresses}},
+	},
+	{
+		Type: DNSAbandoned, Kind: Condition, Severity: Warning,
+		Meaning:    "A name was removed from ingress.dns, but still has a record with a node's address, which another customer may get later.",
+		Fix:        "Delete that record, or add the name again.",
+		Parameters: []string{inventory.ParameterAddress, ParameterDomain, ParameterHost, ParameterRecordID},
 	},
 	{
 		Type: DNSFailing, Kind: Condition, Severity: Warning, Tone: Failure,

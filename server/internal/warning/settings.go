@@ -21,7 +21,7 @@ func ForSettings(st *inventory.State, next *inventory.Settings) []*pb.SettingsWa
 	w.removed("ingress.reserved_ips", missing(was.ReservedIPs, is.ReservedIPs, netip.Addr.String),
 		"failover stops for %s: the site is down there when the load balancer that holds the address fails")
 	w.removed("ingress.dns", missing(was.DNS, is.DNS, inventory.DNSName.FQDN),
-		"DNS failover stops for %s: the records stay as they are, also those of a load balancer that fails")
+		"DNS failover stops for %s: the records stay as they are, also those of a load balancer that fails or is deleted")
 	w.removed("ingress.trusted_proxies", uncovered(was.TrustedProxies, is.TrustedProxies),
 		"%s will no longer be trusted: applications and rate limits see the proxy's address instead of the client's")
 	w.removed("ingress.proxy_protocol", uncovered(was.ProxyProtocol, is.ProxyProtocol),
