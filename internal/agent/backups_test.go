@@ -107,7 +107,7 @@ func TestBackupsFollowChanges(t *testing.T) {
 		c.Leader().Stop()
 		c.expectCount(1)
 		c.expect(0, "s ago (time: 2000-", "", "status")
-		for _, command := range []string{"status -o json", "backup", "events -o json", "events --audit -o json", "store get settings"} {
+		for _, command := range []string{"status -o json", "backup --allow-incomplete", "events -o json", "events --audit -o json", "store get settings"} {
 			if out := c.expect(0, "", "", command); strings.Contains(out, c.State().Settings.Backups.SigningKey) {
 				t.Errorf("%s shows the signing key", command)
 			}

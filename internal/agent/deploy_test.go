@@ -60,7 +60,7 @@ func TestDeployPinsDigest(t *testing.T) {
 	runDeployTest(t, agenttest.Options{}, func(d deployTest) {
 		first, file := d.Registry.Push("shop", registrysim.Image{}), d.file("shop")
 		d.expect(0, first, "apply", "-f", file)
-		backup := writeFile(t, d.Doproxy("backup", "-f", "-"))
+		backup := writeFile(t, d.Doproxy("backup", "--allow-incomplete", "-f", "-"))
 		d.expect(0, "unchanged", "deploy", "web", "shop")
 		second := d.Registry.Push("shop", registrysim.Image{Build: 2})
 		d.expect(0, second, "deploy", "web", "shop", "--dry-run")

@@ -33,7 +33,7 @@ func TestCommandsAskBeforeExposing(t *testing.T) {
 			"app hosts: [a.test], "+locked, "shop hosts: [b.test]", "admin hosts: [b.test], paths: [/café], "+locked,
 			"blue hosts: [c.test], split: [{pool: green, weight: 100}]", "green target_only: true, "+locked)...)
 		backup := filepath.Join(t.TempDir(), "backup.yml")
-		c.Doproxy("backup", "-f", backup)
+		c.Doproxy("backup", "--allow-incomplete", "-f", backup)
 		c.Doproxy(applyBackends(t, "", "shop hosts: [b.test], "+locked)...)
 		for _, step := range []struct {
 			url  string

@@ -78,17 +78,19 @@ func TestRestartsStopRollout(t *testing.T) {
 }
 
 //test:tier full (slow)
-func TestBackupWarnsOfFailedRelease(t *testing.T) {
+func TestBackupOmitsFailedRelease(t *testing.T) {
 	for _, b := range []dosim.ContainerBehaviour{crashingImage, brokenMigration} {
 		runMigrations(t, 1, func(c migrationRig) {
-			const warning = "keep the previous backup"
+			const notice = "has the release that serves"
 			c.startV2("", b)
 			c.expect(cli.ExitRefused, "deploy shop shop:v2")
 			time.Sleep(time.Minute)
-			c.expect(0, "backup --secrets", warning, "rollback shop")
+			if out := c.expect(0, "backup --secrets", notice, "shop:v1"); strings.Contains(out, "shop:v2") {
+				t.Errorf("the backup has the failed release:\n%s", out)
+			}
 			c.expect(0, "rollout undo shop")
-			if out := c.expect(0, "backup --secrets", "shop:v1"); strings.Contains(out, warning) {
-				t.Error("the backup warns after the rollback")
+			if out := c.expect(0, "backup --secrets", "shop:v1"); strings.Contains(out, notice) {
+				t.Error("the backup has the notice after the rollback")
 			}
 		})
 	}

@@ -60,7 +60,7 @@ func TestScriptsAndMatchedTokensAreSecret(t *testing.T) {
 
 		for _, command := range []string{
 			"pool show shop -o yaml", "pool show shop -o table", "pool list -o json", "rollout history shop -o json", "rollout history shop -o table",
-			"status -o json", "backup", "events -o json", "route http://shop.test/hook",
+			"status -o json", "backup --allow-incomplete", "events -o json", "route http://shop.test/hook",
 		} {
 			c.wantNoKey(command, c.Doproxy(strings.Fields(command+viewer)...))
 		}
@@ -83,7 +83,7 @@ func TestHashesKeepScriptsAndMatchedTokens(t *testing.T) {
 		setup := want.Template.Container.HostScripts.Setup
 
 		shown := writeFile(t, c.Doproxy("pool", "show", "shop", "-o", "yaml"))
-		backup := c.Doproxy("backup")
+		backup := c.Doproxy("backup", "--allow-incomplete")
 		// Older versions hashed only the parts of a script that have a secret's form.
 		olderSetup := strings.Replace(setup, "hunter-url", meta.HashSecret("hunter-url"), 1)
 		for _, command := range []string{

@@ -375,7 +375,7 @@ func TestIncidentOfRolledBackCanary(t *testing.T) {
 	}}, func(c *onCall) {
 		clients := c.StartClients("web")
 		c.must(c.Cloud.SetBehaviour(c.Context(), dosim.Selector{Image: "ubuntu-24-04-x64"}, dosim.Behaviour{ErrorRate: 0.3}))
-		c.Try("apply", "-f", c.file(strings.ReplaceAll(c.Doproxy("backup"), "debian-12-x64", "ubuntu-24-04-x64")))
+		c.Try("apply", "-f", c.file(strings.ReplaceAll(c.Doproxy("backup", "--allow-incomplete"), "debian-12-x64", "ubuntu-24-04-x64")))
 		c.expectVerdict("warning", "rollout.reverted web")
 		clients.Stop()
 		c.expectAction("rollout.reverted rollout.reverted/web")
@@ -391,7 +391,7 @@ func TestIncidentOfRolledBackCanary(t *testing.T) {
 //test:tier full (slow)
 func TestIncidentHeartbeat(t *testing.T) {
 	runOnCall(t, agenttest.Options{}, func(c *onCall) {
-		backup := c.Doproxy("backup")
+		backup := c.Doproxy("backup", "--allow-incomplete")
 		_, rejection, exit := c.Try("apply", "-f", c.file("notifications: {heartbeat_url: 'ftp://10.9.9.9/ping-key'}"))
 		if shown := backup + rejection + c.Doproxy("status", "-o", "json"); exit == 0 || strings.Contains(shown, "ping-key") {
 			t.Errorf("exit %d, or the URL is shown: %s", exit, shown)

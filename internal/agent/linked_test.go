@@ -150,7 +150,7 @@ func TestLinkedPoolsSurviveRecovery(t *testing.T) {
 	agenttest.Run(t, bareNode, func(cluster *agenttest.Cluster) {
 		c, disaster := migrationRig{cluster, t}, secretRig{cluster, t}
 		c.Doproxy("apply", "-f", c.groupFile("v1", linkedWorker))
-		c.expect(0, "restore --yes -f "+writeFile(t, c.Doproxy("backup")), "Nothing to restore")
+		c.expect(0, "restore --yes -f "+writeFile(t, c.Doproxy("backup", "--allow-incomplete")), "Nothing to restore")
 		backup := writeFile(t, c.Doproxy("backup", "--secrets")) // it has jobs before shop
 		disaster.rebuild(disaster.loseEverything())
 		c.expect(0, "restore --yes -f "+backup)

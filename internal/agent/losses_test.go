@@ -22,7 +22,7 @@ func TestPinnedIP(t *testing.T) {
 	agenttest.Run(t, agenttest.Options{ReservedIP: true}, func(c *agenttest.Cluster) {
 		c.Doproxy("scale", "web=1")
 		c.Doproxy("apply", "-f", writeFile(t, fmt.Sprintf("ingress: {pinned_ips: [%s]}\n", c.ReservedIP)))
-		backup := writeFile(t, c.Doproxy("backup"))
+		backup := writeFile(t, c.Doproxy("backup", "--allow-incomplete"))
 		for _, file := range []string{"ingress: {max_header_kib: 32}\n", "ingress: {}\n", "ingress:\n  reserved_ips:\n"} {
 			if out := c.Doproxy("apply", "-f", writeFile(t, file)); strings.Contains(out, "reserved_ips") {
 				t.Errorf("%s changes the reserved IPs:\n%s", file, out)
@@ -88,7 +88,7 @@ func TestNoStandby(t *testing.T) {
 func TestDeletedSettings(t *testing.T) {
 	agenttest.Run(t, agenttest.Options{ReservedIP: true}, func(c *agenttest.Cluster) {
 		time.Sleep(time.Minute)
-		backup := writeFile(t, c.Doproxy("backup"))
+		backup := writeFile(t, c.Doproxy("backup", "--allow-incomplete"))
 		c.DeleteRecords("settings")
 		awaitStatus(c, "the settings are missing or unreadable")
 		c.Doproxy("restore", "--yes", "-f", backup)

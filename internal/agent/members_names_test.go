@@ -82,7 +82,7 @@ func TestMembersFollowTheirName(t *testing.T) {
 		}
 		e.check(clients.Stop().Err)
 
-		backup := e.file(e.Doproxy("backup"))
+		backup := e.file(e.Doproxy("backup", "--allow-incomplete"))
 		e.expect("drain app.test --force", 0, "")
 		e.expect("pools delete shop", 0, "")
 		e.dns.set("app.test", b, c)

@@ -321,7 +321,7 @@ func TestMembersRejectedRequests(t *testing.T) {
 //test:tier full (slow)
 func TestMembersSurviveTheStore(t *testing.T) {
 	withMembers(t, 2, func(e *existing) {
-		clients, backup := e.StartClients("shop"), e.file(e.Doproxy("backup"))
+		clients, backup := e.StartClients("shop"), e.file(e.Doproxy("backup", "--allow-incomplete"))
 		e.DeleteRecords("upstreams/")
 		time.Sleep(10 * time.Second)
 		e.expect("drain app-0", 0, "")

@@ -166,7 +166,7 @@ func TestPagesOfSharedServer(t *testing.T) {
 
 func TestPagesKeepSecrets(t *testing.T) {
 	withPages(t, agenttest.Options{}, pagerDutyWebhook, func(p *pages) {
-		backup := p.Doproxy("backup")
+		backup := p.Doproxy("backup", "--allow-incomplete")
 		shown := backup + p.Doproxy("restore", "--yes", "-f", writeFile(t, backup))
 		p.Doproxy("webhook", "test", "pager")
 		p.expectAfter(0, "geheim789.*geheim-header")
@@ -204,7 +204,7 @@ func TestPagesAreSilenced(t *testing.T) {
 			}
 		}
 		p.expect(0, "No silences", "silence", "list")
-		backup := writeFile(t, strings.ReplaceAll(p.Doproxy("backup"), "min: 0", "min: 1"))
+		backup := writeFile(t, strings.ReplaceAll(p.Doproxy("backup", "--allow-incomplete"), "min: 0", "min: 1"))
 		p.expect(0, "are silenced until", "silence", "web", "--for", "3m", "--reason", "database upgrade")
 		p.Doproxy("apply", "-f", backup)
 		p.expect(0, "info alerts.silenced web: alerts are silenced until", "status")

@@ -68,8 +68,8 @@ func TestRulesThroughTheAPI(t *testing.T) {
 		apply := applyBackends(t, "ingress: {max_connections_per_client: 100}", strings.ReplaceAll(backend, "\t", " "))
 		c.Doproxy(apply...)
 		expectOutput(t, c, apply, 0, "app: unchanged")
-		expectOutput(t, c, []string{"apply", "--dry-run", "-f", writeFile(t, c.Doproxy("backup"))}, 0, "app: unchanged", "settings: unchanged")
-		if shown := c.Doproxy("backup") + c.Doproxy("events") + c.Doproxy("pool", "get", "app", "-o", "json"); strings.Contains(shown, "hunter2") {
+		expectOutput(t, c, []string{"apply", "--dry-run", "-f", writeFile(t, c.Doproxy("backup", "--allow-incomplete"))}, 0, "app: unchanged", "settings: unchanged")
+		if shown := c.Doproxy("backup", "--allow-incomplete") + c.Doproxy("events") + c.Doproxy("pool", "get", "app", "-o", "json"); strings.Contains(shown, "hunter2") {
 			t.Errorf("a header's value is shown: %s", shown)
 		}
 

@@ -146,12 +146,12 @@ func TestSecretsBelongToReleases(t *testing.T) {
 
 		c.expect(0, `"name": "A"`, "", "secret list shop -o json")
 		for _, command := range []string{
-			"secret list shop", "pools get shop --secrets -o json", "backup", "backup --secrets", "events -o json", "events --audit -o json",
+			"secret list shop", "pools get shop --secrets -o json", "backup --allow-incomplete", "backup --secrets", "events -o json", "events --audit -o json",
 			"rollout history shop", "store get pools/shop --secrets", "status -o json",
 		} {
 			c.expect(0, "", "", command)
 		}
-		c.expect(0, "Nothing to restore", "", "restore --yes -f "+writeFile(t, c.Doproxy("backup")))
+		c.expect(0, "Nothing to restore", "", "restore --yes -f "+writeFile(t, c.Doproxy("backup", "--allow-incomplete")))
 		for id := range c.State().SecretKeys.Keys() {
 			c.expect(0, "sha256:", "", "store get secret-keys/"+id)
 		}

@@ -60,7 +60,7 @@ func TestTrafficShift(t *testing.T) {
 		expect("status", true, "split: blue 0%, green 100%\n")
 		expect("status -o table", true, "blue 0%, green 100%")
 		expect("status -o json", true, `"weight": 100`)
-		expect("backup", true, "weight: 100")
+		expect("backup --allow-incomplete", true, "weight: 100")
 		if got := c.Nodes[0].HAProxy.Backend("blue").Options.Split[0].Weight; got != 100 {
 			t.Errorf("HAProxy has the weight %d", got)
 		}

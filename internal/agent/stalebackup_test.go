@@ -108,7 +108,7 @@ func TestRestoreWithoutSecretsNamesRemedy(t *testing.T) {
 	agenttest.Run(t, bareNode, func(cluster *agenttest.Cluster) {
 		c := secretRig{cluster, t}
 		c.Doproxy("apply", "-f", c.poolFile(""))
-		partial, complete := writeFile(t, c.Doproxy("backup")), writeFile(t, c.Doproxy("backup", "--secrets"))
+		partial, complete := writeFile(t, c.Doproxy("backup", "--allow-incomplete")), writeFile(t, c.Doproxy("backup", "--secrets"))
 		c.rebuild(c.loseEverything())
 		c.expect(0, "`doproxy logs --app` fails", "", "restore --yes -f "+partial)
 		c.expect(1, "restore a backup made with --secrets", "", "logs shop --app")

@@ -93,7 +93,7 @@ func TestWebhook(t *testing.T) {
 		backup := filepath.Join(t.TempDir(), "backup.yml")
 		_, warning, _ := c.Try("backup", "-f", backup)
 		text, err := os.ReadFile(backup)
-		if err != nil || !strings.Contains(warning, "the webhooks") {
+		if err != nil || !strings.Contains(warning, "the secrets in notifications") {
 			t.Errorf("%v; the warning is %q", err, warning)
 		}
 		shown := applied + string(text) + c.Doproxy("status", "-o", "json") + c.Doproxy("events", "-o", "json") +

@@ -55,7 +55,7 @@ func TestWorkersFinishTheirJobs(t *testing.T) {
 		c.Registry.Push("jobs.test/app:v1", registrysim.Image{Ports: []uint16{}})
 		c.SetContainer("app:v1", dosim.ContainerBehaviour{StopTime: dosim.Duration(job), StopSignal: "SIGWINCH", IgnoredSignal: "SIGWINCH"})
 		c.expect(0, "", "", "apply -f "+workerFile(t, "desired: 2\nhealing: {powered_off: replace}"))
-		c.expect(0, "Nothing to restore", "", "restore --yes -f "+writeFile(t, c.Doproxy("backup")))
+		c.expect(0, "Nothing to restore", "", "restore --yes -f "+writeFile(t, c.Doproxy("backup", "--allow-incomplete")))
 		if out, errs, _ := c.Try("route", "http://shop.test/"); strings.Contains(out+errs, "jobs") {
 			t.Errorf("the only pool gets requests: %s%s", out, errs)
 		}

@@ -121,9 +121,9 @@ func TestEventsInANarrowTerminal(t *testing.T) {
 func TestBackupIsVerbatimInATerminal(t *testing.T) {
 	b := newBench(t)
 	b.now = func() time.Time { return time.Date(2026, 3, 1, 11, 48, 0, 0, time.UTC) }
-	want := b.run("backup")
+	want := b.run("backup", "--allow-incomplete")
 	b.width = 100
-	if got := b.run("backup"); got.exit != 0 || got.out != want.out {
+	if got := b.run("backup", "--allow-incomplete"); got.exit != 0 || got.out != want.out {
 		t.Errorf("in a terminal:\n%s\nin a pipe:\n%s", got.out, want.out)
 	}
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -12,7 +13,7 @@ import (
 
 // TestQuotaDelay: calls that are otherwise not repeated wait for the delay that the quota names, unless it is long.
 func TestQuotaDelay(t *testing.T) {
-	for _, command := range []string{"print", "reload", "backup"} {
+	for _, command := range []string{"print", "reload", "backup --secrets"} {
 		for delay, passes := range map[time.Duration]bool{time.Millisecond: true, time.Hour: false} {
 			b, isRejected := newBench(t), false
 			b.fake.before = func(proto.Message) error {
@@ -22,7 +23,7 @@ func TestQuotaDelay(t *testing.T) {
 				isRejected = true
 				return (&api.Error{Code: codes.ResourceExhausted, Reason: api.ReasonQuotaExceeded, Retry: delay}).GRPCStatus().Err()
 			}
-			if got := b.run(command); (got.exit == 0) != passes {
+			if got := b.run(strings.Fields(command)...); (got.exit == 0) != passes {
 				t.Errorf("%s with a delay of %s: %+v", command, delay, got)
 			}
 		}

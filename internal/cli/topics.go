@@ -125,7 +125,7 @@ An empty https section covers the hosts of all pools. To choose the names, list 
 A wildcard certificate requires that DigitalOcean hosts the domain's DNS. Add these keys
 to your existing ingress section, because apply replaces the section as a whole:
 
-    doproxy backup -f cluster.yml   # export, then edit
+    doproxy backup --allow-incomplete -f cluster.yml   # export, then edit
     doproxy apply -f cluster.yml
     doproxy https list              # certificates, expiry dates and errors
 

@@ -29,7 +29,7 @@ func TestRestoreDrill(t *testing.T) {
 	address := regexp.MustCompile(`\d+\.\d+\.\d+\.\d+`).FindString(original.Entry[0])
 	wantTaken := func(step string, want bool) {
 		t.Helper()
-		settings := drill.ok(0, "backup")
+		settings := drill.ok(0, "backup", "--allow-incomplete")
 		for _, shared := range []string{"heartbeat_url", "oncall", address} {
 			if got := strings.Contains(settings, shared); got != want {
 				t.Errorf("%s: the second cluster has %s: got %t, want %t\n%s", step, shared, got, want, settings)

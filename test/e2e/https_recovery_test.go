@@ -154,7 +154,7 @@ func TestHTTPSSurvivesTheStore(t *testing.T) {
 
 	backup := filepath.Join(k.dir, "backup.yml")
 	k.ok(0, "backup", "--secrets", "-f", backup)
-	if out := k.ok(0, "backup"); strings.Contains(out, "PRIVATE KEY") || strings.Contains(out, "site_certificates") {
+	if out := k.ok(0, "backup", "--allow-incomplete"); strings.Contains(out, "PRIVATE KEY") || strings.Contains(out, "site_certificates") {
 		t.Errorf("a backup without --secrets has keys:\n%s", out)
 	}
 	status, err := k.full(0)

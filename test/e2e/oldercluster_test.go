@@ -52,7 +52,7 @@ func TestOlderCluster(t *testing.T) {
 	follow("", "failover", address)
 
 	follow("Success: web has 2 droplets, all serving.", "restore", "--yes", "-f",
-		c.file("backup.yml", strings.Replace(c.ok(0, "backup"), "desired: 1", "desired: 2", 1)))
+		c.file("backup.yml", strings.Replace(c.ok(0, "backup", "--allow-incomplete"), "desired: 1", "desired: 2", 1)))
 
 	scale := []string{"scale", "web=1", "--request-id", "s1"}
 	c.ok(0, "droplet", "protect", "web-4", "web-5")

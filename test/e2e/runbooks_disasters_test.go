@@ -116,7 +116,7 @@ func loseAll(e *everything) {
 	const command = "doproxy launch --name NAME --backup backup.yml shop.yml"
 	out := e.operator(command, "NAME", "doproxy")
 	if text := strings.Join(strings.Fields(out), " "); !strings.Contains(text, "runs another release") ||
-		!strings.Contains(text, "pool db: no backup has it") || !strings.Contains(text, "The recovery is incomplete") {
+		!strings.Contains(text, "pool db: it was not restored") || !strings.Contains(text, "The recovery is incomplete") {
 		e.t.Errorf("the changes since the backup are not reported:\n%s", out)
 	}
 	e.check(e.checkRules(balancer{public: e.address})) // the backup's pools serve

@@ -64,9 +64,9 @@ func TestUpgrade(t *testing.T) {
 			c.ok(0, "apply", "-f", c.upgradedAppFile("v2", "POST, PUT"))
 		}
 		c.checkServes(frozen{Exchanges: upgradedExchanges})
-		before := c.ok(0, "backup")
+		before := c.ok(0, "backup", "--allow-incomplete")
 		c.ok(0, "restore", "--yes", "-f", c.file("backup.yml", c.okWith(previous, 0, "backup")))
-		if after := c.ok(0, "backup"); backupTime.ReplaceAllString(after, "") != backupTime.ReplaceAllString(before, "") {
+		if after := c.ok(0, "backup", "--allow-incomplete"); backupTime.ReplaceAllString(after, "") != backupTime.ReplaceAllString(before, "") {
 			t.Errorf("restoring the released version's backup changed\n%s\nto\n%s", before, after)
 		}
 	}

@@ -323,6 +323,7 @@ func TestHealthCommandOfACITokenSurvivesARestore(t *testing.T) {
 	})
 	runEmpty(t, 1, works, func(s site) {
 		s.expect(0, "restore --yes --copy -f "+s.file(backup))
+		s.expect(0, "scale jobs 1") // a copy starts no worker
 		s.script("jobs", "v2", takesNoJobs)
 		s.expect(4, "deploy jobs shop:v2", exitedWith)
 	})

@@ -126,7 +126,7 @@ func TestNodeReplace(t *testing.T) {
 		expect(c, 2, "only to max_age", applying(c, `load_balancers: {maintenance_window: {cron: "0 3 * * *", duration: 1h}}`)...)
 		expect(c, 0, "get no SSH key", applying(c, `load_balancers: {max_age: 30d, maintenance_window: {cron: "0 3 * * *", duration: 1h}}`)...)
 		c.Doproxy(applying(c, "load_balancers: {count: 3}")...)
-		expect(c, 0, "0 3 * * *", "backup", "-f", "-")
+		expect(c, 0, "0 3 * * *", "backup", "--allow-incomplete", "-f", "-")
 		expect(c, 0, "replaced at any time", applying(c, "load_balancers: {max_age: 30d}")...)
 		if c.Doproxy(applying(c, "load_balancers: {max_age: 0s, disabled: true}")...); c.State().Settings.LoadBalancers.MaxAge != nil {
 			c.T().Error("max_age: 0s does not turn it off")

@@ -6,85 +6,70 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/client"
 	"github.com/doproxy/doproxy/internal/cli/clierr"
 	"github.com/doproxy/doproxy/internal/cli/command"
 	"github.com/doproxy/doproxy/internal/cli/output"
 	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/model/prose"
+	"github.com/doproxy/doproxy/internal/ui/view"
 	"github.com/doproxy/doproxy/inventory"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
+// backupOptions are the flags of backup.
+type backupOptions struct {
+	file                      string
+	secrets, allowsIncomplete bool
+}
+
 func backupCommand(c *session.CLI) *cobra.Command {
-	var file string
-	var secrets bool
+	var opts backupOptions
 	cmd := &cobra.Command{
 		Use: "backup", GroupID: command.GroupPools,
 		Short: "Back up pools and settings as YAML",
 		Long: `Write pools and settings as YAML for restore or apply, to standard output or to a file
 that only its owner can read. The backup records the cluster name, its uid and the time.
-It does not list droplets: doproxy rebuild recovers them from DigitalOcean.
+It does not list droplets: doproxy rebuild recovers them from DigitalOcean. During a
+rollout, or after one has failed, it has the release that serves.
 
-By default, secrets such as user data are replaced by hashes. A restore then keeps the
-secrets of pools that still have them, but cannot recreate the other pools. For disaster
-recovery use --secrets, which also includes the ACME account, the TLS certificates and
-keys of ingress.https, the key of the pools' secrets, the hashes of API tokens and client
-certificates, and which droplets are protected.
+For disaster recovery use --secrets, which also includes the ACME account, the TLS
+certificates and keys of ingress.https, the key of the pools' secrets, the hashes of API
+tokens and client certificates, and which droplets are protected.
+
+Without it, secrets such as user data are replaced by hashes, which only a cluster that
+still has those secrets can restore. If the file therefore cannot rebuild the site, it is
+still written, but the command exits with code 4 unless --allow-incomplete is set.
 
 For automatic backups to a bucket, see doproxy backup enable.`,
 		Example: "  doproxy backup --secrets -f doproxy-backup.yml\n  doproxy backup --secrets | age -R ops.pub > backup.age",
 	}
-	cmd.Flags().StringVarP(&file, "file", "f", "-", "file to replace atomically, or - for standard output")
-	cmd.Flags().BoolVar(&secrets, "secrets", false, "include user data and other secrets (requires the admin role)")
+	cmd.Flags().StringVarP(&opts.file, "file", "f", "-", "file to replace atomically, or - for standard output")
+	cmd.Flags().BoolVar(&opts.secrets, "secrets", false, "include user data and other secrets (requires the admin role)")
+	cmd.Flags().BoolVar(&opts.allowsIncomplete, "allow-incomplete", false, "exit with code 0 even if the file cannot rebuild the site")
 	_ = cmd.MarkFlagFilename("file", "yml", "yaml")
-	cmd.RunE = c.Run(func(s *session.Session, _ []string) error { return backup(s, file, secrets) })
+	cmd.RunE = c.Run(func(s *session.Session, _ []string) error { return backup(s, opts) })
 	addBucketCommands(c, cmd)
 	return cmd
 }
 
-func backup(s *session.Session, file string, secrets bool) error {
-	doc, st, err := export(s, secrets)
+func backup(s *session.Session, opts backupOptions) error {
+	doc, st, err := export(s, opts.secrets)
 	if err != nil {
 		return err
 	}
-	if st.GetStoreError() != "" {
-		s.Warnf("the store is unreachable; this is the last state that %s saw: %s",
-			output.OrDash(output.NodeID(output.Sanitize(st.GetNode()))), output.Sanitize(st.GetStoreError()))
-	}
-	if hashed := secretOwners(doc); !secrets && len(hashed) > 0 {
-		s.Warnf("the backup has only hashes of the user data or other secrets of %s: recreating them requires a backup with --secrets",
-			strings.Join(hashed, ", "))
-	}
-	if secrets && doc.Settings.GetIngress().GetHttps() != nil && doc.Certificates == nil {
-		s.Warnf("the backup lacks the certificates of ingress.https: the node cannot decrypt their keys now; see " +
-			"`doproxy status`, and keep the previous backup")
-	}
-	warnOfMissingKeys(s, doc)
-	for _, p := range doc.Pools {
-		if p.GetStartFailure() != nil {
-			s.Warnf("the backup has the image and secrets of pool %s's failed release, not those that serve: keep the previous backup, or "+
-				"run `doproxy rollback %[1]s` and back up again", output.Sanitize(output.PoolID(p.GetName())))
-		}
-	}
-	body, err := s.Options.Format(*doc)
-	if err != nil {
-		return err
-	}
-	if status, err := s.Status(1); err == nil { // a backup without them still restores
-		doc.NodeAddresses = nodeAddresses(status)
-	}
+	noteSource(s, doc, st)
+
 	now := s.Options.Now()
-	data, err := doc.FormatBackup(output.Sanitize(st.GetCluster()), output.Sanitize(st.GetUid()), now, body)
+	data, err := formatBackup(s, doc, st, now)
 	if err != nil {
 		return err
 	}
+	file := opts.file
 	if file == "/dev/stdout" {
 		file = "-" // suppresses the success message
 	}
@@ -96,35 +81,71 @@ func backup(s *session.Session, file string, secrets bool) error {
 	if err := showBackup(s, doc, st, now, file, data); err != nil {
 		return err
 	}
+
 	if _, err := s.Options.Parse(file, data); err != nil {
 		return clierr.New(clierr.ExitFailed, clierr.Prefix("the backup was written, but restore would reject it: ", err),
 			"change the file or the pool")
 	}
-	return nil
+	return concludeBackup(s, doc, file, opts)
 }
 
-// secretOwners lists the pools that have secrets, plus "the webhooks" if any webhook has one.
-func secretOwners(doc *session.Document) (names []string) {
-	hasSecret := false
-	see := func(_, text string) string {
-		hasSecret = hasSecret || text != ""
-		return text
+// noteSource says where a backup differs from what the store has now.
+func noteSource(s *session.Session, doc *session.Document, st *doproxyv1.ExportResponse) {
+	if st.GetStoreError() != "" {
+		s.Warnf("the store is unreachable; this is the last state that %s saw: %s",
+			output.OrDash(output.NodeID(output.Sanitize(st.GetNode()))), output.Sanitize(st.GetStoreError()))
 	}
 	for _, p := range doc.Pools {
-		hasSecret = false
-		if api.SpecFromProto(p).WithSecrets(see); hasSecret {
-			names = append(names, output.Sanitize(output.PoolID(p.GetName())))
+		for _, w := range p.GetWarnings() {
+			s.Noticef("%s", w.GetMessage())
 		}
 	}
-	hasSecret = false
-	settings := api.SettingsFromProto(doc.Settings)
-	if settings.Backups.IsEnabled() {
-		names, settings.Backups = append(names, "automatic backups"), nil
+}
+
+func formatBackup(s *session.Session, doc *session.Document, st *doproxyv1.ExportResponse, now time.Time) ([]byte, error) {
+	body, err := s.Options.Format(*doc)
+	if err != nil {
+		return nil, err
 	}
-	if settings.WithSecrets(see); hasSecret {
-		names = append(names, "the webhooks")
+	if status, err := s.Status(1); err == nil { // a backup without them still restores
+		doc.NodeAddresses = nodeAddresses(status)
 	}
-	return names
+	return doc.FormatBackup(output.Sanitize(st.GetCluster()), output.Sanitize(st.GetUid()), now, body)
+}
+
+// concludeBackup reports success for a written backup only if it can rebuild the site.
+func concludeBackup(s *session.Session, doc *session.Document, file string, opts backupOptions) error {
+	const accept = "to accept such a file, add --allow-incomplete"
+	mustBeComplete := !opts.secrets && !opts.allowsIncomplete
+
+	faults := backupFaults(doc, opts.secrets)
+	for _, fault := range faults {
+		s.Warnf("%s: see `doproxy status`, and keep the previous backup", fault)
+	}
+	var omitted []string
+	if !opts.secrets {
+		omitted = omittedSecrets(s, doc)
+	}
+
+	switch {
+	case len(omitted) > 0 && mustBeComplete:
+		err := fmt.Errorf("the backup was written, but cannot rebuild the site: it lacks %s", view.List(omitted))
+		return s.Fail(clierr.New(clierr.ExitRefused, err, "add --secrets, and keep the file private", accept))
+	case len(faults) > 0 && mustBeComplete:
+		return s.Fail(clierr.New(clierr.ExitRefused, errors.New("the backup was written, but cannot rebuild the site"), accept))
+	case len(omitted) > 0:
+		s.Noticef("the backup lacks %s, which only --secrets includes", view.List(omitted))
+	}
+
+	if file == "-" || s.Format == "json" {
+		return nil
+	}
+	format := "Success: saved %s and the settings to %s.\n"
+	if len(faults)+len(omitted) > 0 {
+		format = "Saved an incomplete backup of %s and the settings to %s.\n"
+	}
+	_, err := fmt.Fprintf(s.Out, format, prose.CountAs(len(doc.Pools), "pool", "pools"), output.Sanitize(file))
+	return err
 }
 
 // export reads the settings and pools at one revision. The last response carries the cluster's metadata.
@@ -151,10 +172,8 @@ func export(s *session.Session, secrets bool) (doc *session.Document, last *dopr
 	return doc, last, err
 }
 
-// showBackup prints the backup or its location.
-func showBackup(
-	s *session.Session, doc *session.Document, st *doproxyv1.ExportResponse, now time.Time, file string, data []byte,
-) (err error) {
+// showBackup prints the backup, if that is the command's output.
+func showBackup(s *session.Session, doc *session.Document, st *doproxyv1.ExportResponse, now time.Time, file string, data []byte) error {
 	switch {
 	case s.Format == "json":
 		out := struct {
@@ -168,9 +187,6 @@ func showBackup(
 		return output.WriteJSON(s.Out, out)
 	case file == "-":
 		s.Out.WriteVerbatim(data)
-	default:
-		_, err = fmt.Fprintf(s.Out, "Success: saved %s and the settings to %s.\n", prose.CountAs(len(doc.Pools), "pool", "pools"),
-			output.Sanitize(file))
 	}
-	return err
+	return nil
 }

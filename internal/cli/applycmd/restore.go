@@ -1,6 +1,8 @@
 package applycmd
 
 import (
+	"cmp"
+
 	"github.com/spf13/cobra"
 
 	"github.com/doproxy/doproxy/internal/cli/clierr"
@@ -28,12 +30,13 @@ pools are ready; Ctrl-C stops waiting but does not cancel the restore.
 
 A backup with --secrets also has the ACME account and the TLS certificates of ingress.https.
 These are restored first; newer certificates are kept. API tokens, client certificates
-and droplet protection are restored only once, after all load balancers were lost.
+and droplet protection are restored only once, after all load balancers were lost. Without
+--secrets, pools whose secrets this cluster lacks are skipped, and the exit code is 4.
 
 If the backup is from another cluster that still responds, that cluster keeps its DNS names,
 reserved IPs, notifications and backup folder. Use --copy to be sure of that in a drill.
-A copy runs no release commands. With --take-over, this cluster takes those items once its
-pools serve, and lists what is left to do in the other one.
+A copy runs no release commands, workers or scheduled jobs. With --take-over, this cluster
+takes those items once its pools serve, and lists what is left to do in the other one.
 
 With --recovery-key, FILE is the URL of an automatic backup, or of their folder for the
 newest. The bucket's access key is read from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.`,
@@ -52,6 +55,8 @@ type fileRestore struct {
 	*fileChange
 	// recoveryData is the backup's. restoreSecrets removes it from the document if the cluster does not take it.
 	recoveryData string
+	// omitted describes the pools and settings that cannot be restored, and omittedPools has the IDs of those pools.
+	omitted, omittedPools []string
 }
 
 func restoreFile(s *session.Session, opts *restoreOptions) error {
@@ -59,6 +64,16 @@ func restoreFile(s *session.Session, opts *restoreOptions) error {
 	if err != nil {
 		return err
 	}
+	if !opts.origin.takesOver { // that would move clients to a cluster that lacks their pools
+		r.omitIncomplete()
+	}
+	if len(r.reqs) == 0 {
+		return r.incompleteError()
+	}
+	for _, name := range r.omitted {
+		s.Warnf("skipping %s: the backup lacks secrets that this cluster does not have", name)
+	}
+
 	previewed, err := r.preview()
 	if err != nil {
 		return err
@@ -80,7 +95,7 @@ func restoreFile(s *session.Session, opts *restoreOptions) error {
 	if err != nil {
 		return err
 	}
-	return s.Show(done.json(opts.dryRun), "")
+	return cmp.Or(s.Show(done.json(opts.dryRun), ""), r.incompleteError())
 }
 
 // newFileRestore checks the flags, and turns the backup into requests.
@@ -142,7 +157,9 @@ func (r *fileRestore) restore(previewed applyResult, hasNewSecrets bool) (applyR
 
 // awaitUnchanged waits for a backup whose preview has no changes.
 func (r *fileRestore) awaitUnchanged(previewed applyResult) (applyResult, error) {
-	r.s.Print("Nothing to restore: the cluster already matches " + output.Sanitize(r.opts.file) + ".\n")
+	if len(r.omitted) == 0 {
+		r.s.Print("Nothing to restore: the cluster already matches " + output.Sanitize(r.opts.file) + ".\n")
+	}
 	if !r.opts.wait() {
 		return previewed, nil
 	}

@@ -30,7 +30,7 @@ func prepareCopy(s *session.Session, doc *session.Document, here *doproxyv1.GetS
 	}
 
 	s.Noticef("this backup is from %s, which keeps its droplets; %s creates its own", source, target)
-	dropReleaseCommands(s, doc)
+	dropOwnWork(s, doc)
 	for _, address := range held {
 		s.Warnf("%s stays on a load balancer of this cluster until you run `doproxy failover %[1]s` in the original one",
 			output.Sanitize(address))
@@ -42,14 +42,31 @@ func prepareCopy(s *session.Session, doc *session.Document, here *doproxyv1.GetS
 	return nil
 }
 
-// dropReleaseCommands removes them from a copy's pools. The copy has the original's secrets, so a migration would run on the real database.
-func dropReleaseCommands(s *session.Session, doc *session.Document) {
+// dropOwnWork removes what a copy's pools would do without a request. The copy has the original's secrets, so migrations, jobs and
+// workers would act on the real database.
+func dropOwnWork(s *session.Session, doc *session.Document) {
 	for _, p := range doc.Pools {
-		if c := p.GetTemplate().GetContainer(); len(c.GetReleaseCommand()) > 0 {
+		name := output.Sanitize(output.PoolID(p.GetName()))
+		c := p.GetTemplate().GetContainer()
+		if len(c.GetReleaseCommand()) > 0 {
 			c.ReleaseCommand = nil
 			c.ReleaseTimeout = nil
-			s.Noticef("the copy skips the release command of pool %s, which would use the original's database",
-				output.Sanitize(output.PoolID(p.GetName())))
+			s.Noticef("the copy skips the release command of pool %s, which would use the original's database", name)
+		}
+
+		for _, job := range c.GetJobs() {
+			if job.GetCron() != "" {
+				job.Cron = ""
+				job.TimeZone = ""
+				s.Noticef("the copy does not schedule job %s of pool %s: to run it, use `doproxy job run %[2]s %[1]s`", job.GetName(), name)
+			}
+		}
+
+		if p.GetWorker() {
+			p.Min = 0
+			p.Desired = new(int32(0))
+			p.Autoscaling = nil
+			s.Noticef("the copy starts no worker in pool %s: to start one, use `doproxy scale %[1]s 1`", name)
 		}
 	}
 }

@@ -112,7 +112,7 @@ func spareRunningOriginal(s *session.Session, doc *session.Document, here *dopro
 	}
 
 	if !isUnwaited && !hasTraffic(here, doc.Settings) {
-		dropReleaseCommands(s, doc)
+		dropOwnWork(s, doc)
 	}
 	if shared != "" {
 		keepOwnSettings(doc.Settings, here.GetSettings())

@@ -3,9 +3,7 @@ package applycmd
 import (
 	"fmt"
 	"io"
-	"maps"
 	"os"
-	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -223,18 +221,4 @@ func listSecrets(s *session.Session, args []string) error {
 		{Head: "VERSION", Cell: func(r secretRow) view.Cell { return view.Cell{Text: r.Version} }},
 	})
 	return s.Show(result, s.Style.Table(s.Options.Now(), table, s.Format == "table"))
-}
-
-// warnOfMissingKeys warns if a backup with --secrets lacks the key of a pool's secrets.
-func warnOfMissingKeys(s *session.Session, doc *session.Document) {
-	for _, p := range doc.Pools {
-		c := p.GetTemplate().GetContainer()
-		lacksKey := func(value string) bool {
-			id, _ := inventory.ParseEncrypted(value)
-			return !strings.Contains(doc.RecoveryData, id)
-		}
-		if slices.ContainsFunc(slices.Collect(maps.Values(c.GetSecrets())), lacksKey) || lacksKey(c.GetRegistry().GetPassword()) {
-			s.Warnf("the backup lacks the key of pool %s's secrets: see `doproxy status`, and keep the previous backup", output.PoolID(p.GetName()))
-		}
-	}
 }

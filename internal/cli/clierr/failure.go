@@ -166,6 +166,9 @@ func New(exit int, err error, fix ...string) *Failure {
 	return &Failure{Err: err, Exit: exit, Fix: fix}
 }
 
+// ErrLacksSecrets means that a restore has skipped parts of its backup, and has restored the rest.
+var ErrLacksSecrets = errors.New("the backup lacks secrets")
+
 // Usagef returns a usage error.
 func Usagef(format string, args ...any) *Failure {
 	return &Failure{Err: fmt.Errorf(format, args...), Exit: ExitUsage}

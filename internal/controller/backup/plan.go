@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/running"
 	"github.com/doproxy/doproxy/internal/remote/bucket"
 	"github.com/doproxy/doproxy/inventory"
@@ -14,7 +15,7 @@ import (
 func digestOf(st *inventory.State) string {
 	parts := map[string]any{"settings": st.Settings, "meta": st.Meta, "ca": st.Authority, "acme": st.ACMEAccount}
 	for p := range st.Pools.Values() {
-		parts["pool "+p.Name] = []any{&p.PoolSpec, p.StableWeights()}
+		parts["pool "+p.Name] = []any{&release.AsServing(st, p).PoolSpec, p.StableWeights()}
 		if p.ManualMaintenance != nil {
 			parts["maintenance "+p.Name] = p.ManualMaintenance
 		}

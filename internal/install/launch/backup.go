@@ -3,6 +3,7 @@ package launch
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/cli/clierr"
 	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/safeguard"
@@ -27,6 +29,8 @@ type backup struct {
 	settings   inventory.Settings
 	hasSecrets bool
 	hasEtcd    bool // launch installed the etcd of its cluster
+	// omission is the warning of a restore that had to skip pools or settings, or nil.
+	omission *pb.Condition
 }
 
 // readBackup returns the location and content of --backup.
@@ -98,7 +102,12 @@ func (l *launcher) awaitBackup(ctx context.Context, member *provision.Remote) er
 	if err := l.runRestore(ctx, member, "waiting for its pools, firewalls and addresses", diverged); err != nil {
 		return err
 	}
-	l.steps.Done("backup", "restored")
+	if omission := l.backup.omission; omission != nil {
+		l.steps.Failed("backup", "partly restored")
+		l.wait.outdated = append(l.wait.outdated, omission)
+	} else {
+		l.steps.Done("backup", "restored")
+	}
 	for _, c := range statusOf(ctx, member).GetConditions() {
 		if condition.Of(c.GetType()).Has(condition.WarnsAfterRestore) {
 			l.wait.outdated = append(l.wait.outdated, c)
@@ -122,7 +131,10 @@ func (l *launcher) runRestore(ctx context.Context, member *provision.Remote, sta
 	}
 	args := append([]string{"--context", "local", "restore", "-f", "-", "--yes", "--remove-safeguards"}, flags...)
 	result, err := cli.Call(ctx, opts, args...)
-	if err != nil && !isFailingPool(err) { // awaitVerdicts reports that
+	switch {
+	case errors.Is(err, clierr.ErrLacksSecrets): // the recovery continues with the rest
+		l.backup.omission = &pb.Condition{Message: explain(err), Fix: "apply their files with `doproxy apply -f FILE`"}
+	case err != nil && !isFailingPool(err): // awaitVerdicts reports that
 		l.steps.Failed("backup", explain(err))
 		return fmt.Errorf("--backup %s: %w", l.backup.path, err)
 	}

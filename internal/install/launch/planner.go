@@ -150,7 +150,7 @@ func (pl *planner) confirmPlan(ctx context.Context, q *request) (*plan, error) {
 			q.backup)
 		pl.backup = nil
 	case !pl.backup.hasSecrets:
-		pl.console.Warnf("%s lacks the recovery data of `backup --secrets`: API tokens are lost, and pools with secrets may be rejected",
+		pl.console.Warnf("%s lacks the recovery data of `backup --secrets`: API tokens are lost, and pools with secrets are skipped",
 			q.backup)
 	}
 	pl.explainFile(p)

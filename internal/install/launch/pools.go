@@ -115,7 +115,7 @@ func (w *waiter) retryLimitedPools(ctx context.Context) {
 func (w *waiter) skipNewerPool(s *pb.GetStatusResponse, p *pb.Pool, state string, waited time.Duration) bool {
 	switch backoff := p.GetCreateBackoff(); {
 	case backoff.GetStopTime() != nil && backoff.GetFailures() == 0:
-		state = "no backup has it, so it keeps its droplets but gets no requests"
+		state = "it was not restored, so it keeps its droplets but gets no requests"
 	case p.GetServing() < p.GetDesired() && waited > answerTime && slices.Contains(divergedPools(s), p.GetName()):
 		state += " with the backup's settings"
 	default:

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -13,7 +14,7 @@ import (
 // ExportComplete exports a state with its secrets. Unlike Export, it fails instead of omitting a key that it cannot decrypt.
 func (s *Service) ExportComplete(ctx context.Context, st *inventory.State) ([]*pb.ExportResponse, error) {
 	for _, p := range st.SortedPools() {
-		if _, err := s.Editor.Secrets.Open(ctx, st, p.Name, p.Template.Container); err != nil {
+		if _, err := s.Editor.Secrets.Open(ctx, st, p.Name, release.AsServing(st, p).Template.Container); err != nil {
 			return nil, err
 		}
 	}

@@ -71,18 +71,31 @@ func exported(kind *inventory.Kind, st *inventory.State, secrets bool) (objects 
 		return []*pb.ExportResponse{{Object: &pb.ExportResponse_Settings{Settings: api.SettingsToProto(st.Meta, st.Settings, secrets)}}}, nil
 	case inventory.PoolKind:
 		for _, p := range st.SortedPools() {
-			pool := api.PoolToProto(st.Meta, p, st.PoolDroplets(p.Name), secrets)
-			pool.Desired = new(int32(min(max(p.SizeWithoutBounds(), p.Min), p.Max))) // schedules bound it again, and overrides end
-			for _, target := range pool.GetBackend().GetSplit() {
-				target.Weight = int32(p.StableWeights()[target.GetPool()])
-			}
-			if release.StateOf(st, p) == release.Failed {
-				pool.StartFailure = view.StartFailure(st, p)
-			}
-			objects = append(objects, &pb.ExportResponse{Object: &pb.ExportResponse_Pool{Pool: pool}})
+			objects = append(objects, &pb.ExportResponse{Object: &pb.ExportResponse_Pool{Pool: exportedPool(st, p, secrets)}})
 		}
 		return objects, nil
 	default:
 		return nil, fmt.Errorf("backups do not support records of kind %s yet", kind.Layout)
 	}
+}
+
+// exportedPool returns a pool with the release that serves. It has a warning if that is not the latest one, and a start failure if it is
+// one that has failed.
+func exportedPool(st *inventory.State, p *inventory.Pool, secrets bool) *pb.Pool {
+	serving := release.AsServing(st, p)
+	pool := api.PoolToProto(st.Meta, serving, st.PoolDroplets(p.Name), secrets)
+	// Schedules bound the size again, and overrides end.
+	pool.Desired = new(int32(min(max(serving.SizeWithoutBounds(), serving.Min), serving.Max)))
+	for _, target := range pool.GetBackend().GetSplit() {
+		target.Weight = int32(p.StableWeights()[target.GetPool()])
+	}
+
+	switch {
+	case !serving.Template.IsEquivalent(&p.Template):
+		message := "the backup has the release that serves in pool " + p.Name + ", not that of its unfinished rollout"
+		pool.Warnings = []*pb.PoolWarning{{Field: "template", Message: message}}
+	case release.StateOf(st, p) == release.Failed:
+		pool.StartFailure = view.StartFailure(st, p)
+	}
+	return pool
 }
