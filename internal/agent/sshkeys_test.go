@@ -38,7 +38,7 @@ func TestDefaultSSHKey(t *testing.T) {
 	}
 	agenttest.Run(t, agenttest.Options{Nodes: 1, OnCall: record}, func(c *agenttest.Cluster) {
 		const warning = "expired root password"
-		pool := "name: %s\ntemplate: {region: nyc3, size: s-1vcpu-1gb, image: debian-13-x64}\nbackend: {hosts: [%[1]s.test]}\n"
+		pool := "name: %s\nmin: 0\ntemplate: {region: nyc3, size: s-1vcpu-1gb, image: debian-13-x64}\nbackend: {hosts: [%[1]s.test]}\n"
 		if out := c.Doproxy("apply", "-f", writeFile(t, fmt.Sprintf(pool, "a"))); !strings.Contains(oneLine(out), warning) {
 			t.Errorf("no warning:\n%s", out)
 		}
