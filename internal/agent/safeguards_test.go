@@ -52,6 +52,11 @@ func TestApplyRejectsUnnamedRemovals(t *testing.T) {
 			{appFile("access: [{deny: [192.0.2.9]}]"), appFile(""), "backend.access", "`access: []`", appFile("access: []")},
 			{appFile("rules: [{path: /x, deny: true}]"), appFile(""), "a.test/x", "`rules: []`", appFile("rules: []")},
 			{appFile("access: [{path: /admin, allow: [192.0.2.1]}, {path: /b, allow: [192.0.2.1]}]"), appFile(adminRule), "a.test/b", "", ""},
+			{appFile("access: [{deny: [192.0.2.9]}, {path: /admin, allow: [192.0.2.1]}]"), appFile(adminRule), "an access rule for /", "", ""},
+			{
+				appFile("access: [{allow: [10.0.0.0/8]}, {path: /admin, allow: [10.1.0.0/16]}]"), appFile("access: [{allow: [10.0.0.0/8]}]"),
+				"an access rule for /admin", "", "",
+			},
 			{"limits: {cost_hourly: 2}", "limits: {droplets: 60}", "limits.cost_hourly", "`cost_hourly: 0`", "limits: {cost_hourly: 0}"},
 			{
 				"ingress: {max_connections_per_client: 9}", "ingress: {}", "ingress.max_connections_per_client",
@@ -198,6 +203,18 @@ func TestAccessRevokeNeedsAChoiceForCreatedCredentials(t *testing.T) {
 
 		c.Doproxy("access", "revoke", "bob", "--keep-created")
 		c.Doproxy("pool", "list", ci)
+	})
+}
+
+func TestTokenRevokeNeedsAChoiceForCreatedCredentials(t *testing.T) {
+	agenttest.Run(t, agenttest.Options{Nodes: 1}, func(c *agenttest.Cluster) {
+		bob := createToken(t, c, "bob", "--role", "admin")
+		second := createToken(t, c, "second", "--role", "admin", bob)
+
+		expectOutput(t, c, []string{"token", "revoke", "bob"}, cli.ExitRefused, "token:second", "doproxy access revoke bob --revoke-created")
+		expectOutput(t, c, []string{"pool", "list", bob}, cli.ExitDenied, "")
+		c.Doproxy("access", "revoke", "bob", "--revoke-created")
+		expectOutput(t, c, []string{"pool", "list", second}, cli.ExitDenied, "")
 	})
 }
 

@@ -52,16 +52,22 @@ var risks = map[string]struct {
 		file: shopFile("min: 1", shopsHost+", "+aliceLogin, ""), fix: "plain_http: [shop.example.com]", warning: "passwords over plain HTTP",
 		accepted: []string{
 			shopFile("min: 1", shopsHost+", "+aliceLogin, "") + "ingress: {https: {plain_http: [shop.example.com]}}",
-			shopFile("min: 1", shopsHost+", "+aliceLogin, "") + "ingress: {https: {}}",
 			shopFile("min: 1", shopsHost+", "+aliceLogin, "") + "ingress: {trusted_proxies: [cloudflare]}",
 			shopFile("min: 1", shopsHost+", https_only: true, "+aliceLogin, ""),
 		},
+	},
+	"login before its certificate": {
+		file: shopFile("min: 1", shopsHost+", "+aliceLogin, "") + "ingress: {https: {}}", fix: "https_only: true",
+		accepted: []string{shopFile("min: 1", shopsHost+", https_only: true, "+aliceLogin, "") + "ingress: {https: {}}"},
+	},
+	"SQLite in a secret": {
+		file: shopFile("min: 1", shopsHost, "secrets: {DB: 'sqlite3:/data/app.sqlite3'}"), fix: "ephemeral_data: true",
+		accepted: []string{shopFile("min: 1, ephemeral_data: true", shopsHost, "secrets: {DB: 'sqlite3:/data/app.sqlite3'}")},
 	},
 	"login on any host": {
 		file: shopFile("min: 1", aliceLogin, ""), fix: "plain_http: [HOST]", warning: "passwords over plain HTTP",
 		accepted: []string{
 			shopFile("min: 1", aliceLogin, "") + "ingress: {https: {plain_http: [203.0.113.7]}}",
-			shopFile("min: 1", aliceLogin, "") + "ingress: {https: {names: [shop.example.com]}}",
 		},
 	},
 	"variable": {
@@ -158,7 +164,7 @@ func TestRisksOfAnExistingPool(t *testing.T) {
 		s.expect(2, applying("", "tcp_port: 6379", ""), "port 6379")
 		s.expect(2, applying("", shopsHost+", "+aliceLogin, ""), "plain HTTP")
 		s.expect(2, applying("autoscaling: {metrics: [{type: cpu, target: 80}]}", shopsHost, ""), "the metric cpu")
-		s.expect(0, applying("", shopsHost, sqliteInEnv), "ephemeral_data: true")
+		s.expect(2, applying("", shopsHost, sqliteInEnv), "ephemeral_data: true")
 
 		_, err := pb.NewPoolServiceClient(s.Leader().Connect()).UpdatePool(s.Context(), &pb.UpdatePoolRequest{
 			Pool:       &pb.Pool{Name: "pools/shop", Autoscaling: &pb.Autoscaling{RequestsPerSecond: 2}},

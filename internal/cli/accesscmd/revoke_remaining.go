@@ -49,13 +49,21 @@ func findCreated(s *session.Session, held ...string) (created []credential, err 
 	return slices.DeleteFunc(created, hasExpired), nil
 }
 
-// warnOfRemaining names the credentials that the identities in held created.
-func warnOfRemaining(s *session.Session, name string, held ...string) {
-	created, err := findCreated(s, held...)
-	if err != nil {
+// checkRemaining fails if a revoked token has created credentials that are still valid.
+func checkRemaining(s *session.Session, name string) error {
+	created, err := findCreated(s, "token:"+name)
+	if err != nil { // as when the token has revoked itself
 		s.Warnf("cannot list the credentials that %s created: %v", name, err)
 	}
+	if len(created) == 0 {
+		return nil
+	}
 	warnOfCreated(s, name, created)
+	return remainingError(name, "to revoke them too, run `doproxy access revoke "+name+" --revoke-created`")
+}
+
+func remainingError(name string, fixes ...string) error {
+	return clierr.New(clierr.ExitRefused, errors.New(name+" is revoked, but credentials that "+name+" created are still valid"), fixes...)
 }
 
 func warnOfCreated(s *session.Session, name string, created []credential) {
@@ -87,8 +95,7 @@ func resolveCreated(s *session.Session, name string, opts *revokeOptions) (hadAn
 		fixes = []string{"these have an SSH key: run the commands above"}
 	}
 	warnOfCreated(s, name, created)
-	err = errors.New(name + " is revoked, but credentials that " + name + " created are still valid")
-	return true, clierr.New(clierr.ExitRefused, err, fixes...)
+	return true, remainingError(name, fixes...)
 }
 
 // revokeCreated revokes credentials, and any that they create meanwhile. It returns those with an SSH key, which need their own command.

@@ -176,7 +176,9 @@ func runTokenRevoke(s *session.Session, args []string) error {
 	if err != nil {
 		return err
 	}
-	warnOfRemaining(s, name, "token:"+name)
+	if err := checkRemaining(s, name); err != nil {
+		return err
+	}
 	return s.Showf(res, "Revoked token %s: calls with it are now rejected.\n", name)
 }
 

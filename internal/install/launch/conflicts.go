@@ -43,6 +43,9 @@ func (pl *planner) checkRisks(pools []*inventory.Pool) error {
 	for i, p := range pools {
 		hasSize := pl.shared.Pools[i].DesiredSet || sources.AllowsEmpty(p.Name)
 		asked := conflict.Request{Pool: p, HasSize: hasSize, HasMode: sources.HasMode(p.Name)}
+		if c := pl.shared.Pools[i].Template.Container; c != nil {
+			asked.SQLiteSecrets = conflict.SQLiteAmong(c.Secrets)
+		}
 		risks = append(risks, conflict.FindNewRisks(empty, after, asked)...)
 	}
 	if len(risks) == 0 {

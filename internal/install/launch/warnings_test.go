@@ -54,12 +54,14 @@ func TestRisksPrecedeThePurchase(t *testing.T) {
 	login := "backend: {hosts: [a.example.com], access: [{basic_auth: {a: '$2y$05$" + strings.Repeat("a", 53) + "'}}]}"
 
 	for file, fix := range map[string]string{
-		"pools: [{name: web, min: 1, " + container + "}}}]":                                      "ephemeral_data: true",
-		"pools: [{name: web, ephemeral_data: true, " + container + "}}}]":                        "min: 1",
-		"pools: [{name: web, min: 1, " + container + ", env: {A: b}, secrets: {A: hunter22}}}}]": "a secret overrides A",
-		poolFile("backend: {tcp_port: 6379}"):                                                    "access: [{allow:",
-		poolFile(login):                                                                          "plain_http: [a.example.com]",
-		poolFile("autoscaling: {requests_per_second: 2}"):                                        "mode: on",
+		"pools: [{name: web, min: 1, " + container + "}}}]":                                           "ephemeral_data: true",
+		"pools: [{name: web, ephemeral_data: true, " + container + "}}}]":                             "min: 1",
+		"pools: [{name: web, min: 1, " + container + ", env: {A: b}, secrets: {A: hunter22}}}}]":      "a secret overrides A",
+		poolFile("backend: {tcp_port: 6379}"):                                                         "access: [{allow:",
+		poolFile(login):                                                                               "plain_http: [a.example.com]",
+		poolFile(login) + "ingress: {https: {}}":                                                      "https_only: true",
+		"pools: [{name: web, min: 1, " + container + ", secrets: {DB: 'sqlite3:/data/a.sqlite3'}}}}]": "SQLite database of DB",
+		poolFile("autoscaling: {requests_per_second: 2}"):                                             "mode: on",
 	} {
 		w.refuses(cli.ExitUsage, []string{"--yes", w.file(file)}, fix)
 	}
@@ -68,7 +70,7 @@ func TestRisksPrecedeThePurchase(t *testing.T) {
 	}
 
 	w.must("--dry-run", w.file("pools: [{name: web, min: 0, ephemeral_data: true, "+container+"}}}]"))
-	w.must("--dry-run", w.file(poolFile(login)+"ingress: {https: {}}"))
+	w.must("--dry-run", w.file(poolFile(strings.Replace(login, "{hosts", "{https_only: true, hosts", 1))+"ingress: {https: {}}"))
 }
 
 func TestPoolInAnotherVPC(t *testing.T) {

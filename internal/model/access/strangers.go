@@ -88,10 +88,16 @@ func OverridingRule(rules []inventory.AccessRule, i int) int {
 
 // HasLogin reports whether one of a pool's rules asks for a password or a certificate at a canonical path.
 func HasLogin(rules []inventory.AccessRule, path string) bool {
-	return slices.ContainsFunc(rules, func(r inventory.AccessRule) bool {
-		isForPath := inventory.CanonicalPath(r.Path) == path || treatment.PathOf(path).IsCoveredBy(&r)
-		return r.HasCredentials() && isForPath
-	})
+	return slices.ContainsFunc(rules, func(r inventory.AccessRule) bool { return r.HasCredentials() && isForPath(&r, path) })
+}
+
+// Covers reports whether one of the rules applies to a canonical path.
+func Covers(rules []inventory.AccessRule, path string) bool {
+	return slices.ContainsFunc(rules, func(r inventory.AccessRule) bool { return isForPath(&r, path) })
+}
+
+func isForPath(r *inventory.AccessRule, path string) bool {
+	return inventory.CanonicalPath(r.Path) == path || treatment.PathOf(path).IsCoveredBy(r)
 }
 
 // IsPublicPort reports whether a pool has a TCP port to which anyone can connect.

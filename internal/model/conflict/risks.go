@@ -1,6 +1,7 @@
 package conflict
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -23,6 +24,8 @@ type Request struct {
 	HasSize, HasMode bool
 	// SameAsSecret names the variables that have the value of their stored secret. That is how a secret moves to env without a gap.
 	SameAsSecret []string
+	// SQLiteSecrets names the new secrets whose values are those of a SQLite database.
+	SQLiteSecrets []string
 }
 
 // FindRisks returns the risks of a pool in a state. It reads only Pools, Settings and SiteCertificates.
@@ -35,12 +38,15 @@ func FindNewRisks(before, after *inventory.State, r Request) (all []Conflict) {
 	p, stored := r.Pool, before.Pools.Get(r.Pool.Name)
 	switch {
 	case stored == nil:
-		all = slices.Concat(findLocalData(p), findMissingSize(r))
+		all = slices.Concat(findVolumes(p), findMissingSize(r))
 		stored = new(inventory.Pool)
 	case stored.AwaitsSpec(): // it was rebuilt from its droplets, which already run this way
 		return nil
 	}
 
+	if len(findLocalData(stored)) == 0 {
+		all = append(all, findSQLite(p, r.SQLiteSecrets)...)
+	}
 	if !isOpen(before, p.Backend.TCPPort) && stored.Backend.TCPPort != p.Backend.TCPPort {
 		all = append(all, findOpenPort(p)...)
 	}
@@ -51,27 +57,54 @@ func FindNewRisks(before, after *inventory.State, r Request) (all []Conflict) {
 	return slices.Concat(all, findOverriddenEnv(p, newlyOverriddenEnv(stored, r)), findMissingMode(stored, r))
 }
 
-// findLocalData finds the data that a container keeps on its disk. A linked pool has the image and variables of its source.
-func findLocalData(p *inventory.Pool) (all []Conflict) {
+// findLocalData finds the data that a container keeps on its disk.
+func findLocalData(p *inventory.Pool) []Conflict {
+	return slices.Concat(findVolumes(p), findSQLite(p, nil))
+}
+
+// mustKeepData reports whether a pool has its own container, whose data may not be lost. A linked pool has that of its source.
+func mustKeepData(p *inventory.Pool) bool {
 	c := p.Template.Container
-	if c == nil || c.From != "" || p.EphemeralData {
+	return c != nil && c.From == "" && !p.EphemeralData
+}
+
+func lostData(p *inventory.Pool, field, what string) []Conflict {
+	return []Conflict{{Pool: p.Name, Field: "template.container." + field, Value: what,
+		Message: notKept + ". If this data may be lost, add `ephemeral_data: true` to the pool"}}
+}
+
+func findVolumes(p *inventory.Pool) []Conflict {
+	if !mustKeepData(p) || p.Volumes == nil || p.Volumes.Digest != p.Template.Container.Digest {
 		return nil
 	}
-	add := func(field, what string) {
-		all = append(all, Conflict{Pool: p.Name, Field: "template.container." + field, Value: what,
-			Message: notKept + ". If this data may be lost, add `ephemeral_data: true` to the pool"})
-	}
+	paths := lists.Map(p.Volumes.Paths, func(path string) string { return fmt.Sprintf("%q", path) })
+	return lostData(p, "image", "the data in VOLUME "+strings.Join(paths, ", "))
+}
 
-	if v := p.Volumes; v != nil && v.Digest == c.Digest {
-		add("image", "the data in VOLUME "+strings.Join(lists.Map(v.Paths, func(path string) string { return fmt.Sprintf("%q", path) }), ", "))
+// findSQLite finds a SQLite database among a pool's variables, or in the named secrets.
+func findSQLite(p *inventory.Pool, secrets []string) []Conflict {
+	if !mustKeepData(p) {
+		return nil
 	}
-	for name, value := range lists.ByKey(c.Env) {
+	for name, value := range lists.ByKey(p.Template.Container.Env) {
 		if IsSQLite(value) {
-			add("env", "the SQLite database of "+name)
-			break
+			return lostData(p, "env", "the SQLite database of "+name)
 		}
 	}
-	return all
+	if len(secrets) > 0 {
+		return lostData(p, "secrets", "the SQLite database of "+secrets[0])
+	}
+	return nil
+}
+
+// SQLiteAmong returns the sorted names of the secrets that name a SQLite database. It needs their values before they are encrypted.
+func SQLiteAmong(secrets map[string]string) (names []string) {
+	for name, value := range lists.ByKey(secrets) {
+		if IsSQLite(value) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 func findMissingSize(r Request) []Conflict {
@@ -120,24 +153,30 @@ func findPlainLogin(st *inventory.State, p *inventory.Pool) []Conflict {
 		host = "HOST"
 	}
 	return []Conflict{{Pool: p.Name, Field: fmt.Sprintf("backend.access[%d].basic_auth", rule), Value: "the login" + at,
-		Message: "takes passwords over plain HTTP: get a certificate with ingress.https, set backend.https_only if there is one, or set " +
-			"ingress.trusted_proxies if TLS ends at a proxy. To accept plain HTTP, add `https: {plain_http: [" + host + "]}` to ingress"}}
+		Message: "takes passwords over plain HTTP while it has no certificate: add `https_only: true` to backend and use ingress.https, or " +
+			"set ingress.trusted_proxies if TLS ends at a proxy. " +
+			"To accept plain HTTP, add `https: {plain_http: [" + host + "]}` to ingress"}}
 }
 
 // plainHost returns a host of the pool that is neither redirected to HTTPS nor in plain_http. It is empty if the pool takes any host,
-// and ingress.https has no name that could be its own.
+// and no such name could be its own. A certificate that is only ordered redirects nothing.
 func plainHost(st *inventory.State, p *inventory.Pool) (host string, found bool) {
-	https, certificates := st.Settings.Ingress.HTTPS, hostcert.New(st, time.Time{}) // expiry is no conflict of settings
+	https := st.Settings.Ingress.HTTPS
+	certificates := hostcert.New(st, time.Time{}) // expiry is no conflict of settings
+	isSettled := func(name string) bool {
+		return https.KeepsPlainHTTP(name) || certificates.OfCluster(name).Current.Kind != hostcert.None
+	}
+	isOwn := func(name string) bool { return isSettled(name) && cmp.Or(certificates.Pool(name), p.Name) == p.Name }
+
 	for _, claim := range routing.Claims(&p.PoolSpec) {
 		host := inventory.CanonicalHost(claim.Host)
 		switch {
 		case host == "" || host == "*":
-			isFree := func(name string) bool { return certificates.Pool(name) == "" || certificates.Pool(name) == p.Name }
-			if https == nil || !slices.ContainsFunc(slices.Concat(st.SiteNames(), https.PlainHTTP), isFree) {
+			if https == nil || !slices.ContainsFunc(slices.Concat(st.SiteNames(), https.PlainHTTP), isOwn) {
 				return "", true
 			}
-		case slices.Contains(canonical(p.Backend.RedirectHosts), host), https.KeepsPlainHTTP(host):
-		case certificates.OfCluster(host).Planned.Kind == hostcert.None:
+		case slices.Contains(canonical(p.Backend.RedirectHosts), host):
+		case !isSettled(host):
 			return host, true
 		}
 	}
@@ -176,7 +215,8 @@ func findOverriddenEnv(p *inventory.Pool, names []string) []Conflict {
 		return nil
 	}
 	return []Conflict{{Pool: p.Name, Field: "template.container.env", Value: "a secret overrides " + strings.Join(names, ", ") + ",",
-		Message: fmt.Sprintf("so env has no effect: keep only one of them. To remove the secret, run `doproxy secret delete %s %s`",
+		Message: fmt.Sprintf("so env has no effect: keep only one of them. To move a secret to env without a gap, first apply env "+
+			"with the secret's value, and then run `doproxy secret delete %s %s`",
 			p.Name, strings.Join(names, " "))}}
 }
 

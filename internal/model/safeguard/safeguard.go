@@ -98,7 +98,7 @@ func removedFromPool(was, is *inventory.Pool, added []inventory.AccessRule) []Re
 	}
 	old := was.Backend
 	old.Access = slices.DeleteFunc(slices.Clone(old.Access), func(r inventory.AccessRule) bool { return hasRule(added, r) })
-	return append(turnedOff(poolKeys, is.Name, &old, &is.Backend), lostLogins(old.Access, is)...)
+	return append(turnedOff(poolKeys, is.Name, &old, &is.Backend), lostRules(old.Access, was, is)...)
 }
 
 // exposures returns the paths and ports that become public. An empty list of rules in the pool that gets them says that they are meant to.
@@ -114,15 +114,20 @@ func exposures(before, after *inventory.State) (all []Removal) {
 	return all
 }
 
-// lostLogins returns the paths that no longer need a password or a certificate, in a pool that still has access rules.
-func lostLogins(rules []inventory.AccessRule, is *inventory.Pool) (all []Removal) {
+// lostRules returns the logins and the whole rules that are missing in a pool that still has access rules. A rule was edited, and not
+// removed, if a new one covers its path.
+func lostRules(rules []inventory.AccessRule, was, is *inventory.Pool) (all []Removal) {
 	if len(is.Backend.Access) == 0 {
 		return nil
 	}
+	added := slices.DeleteFunc(slices.Clone(is.Backend.Access), func(r inventory.AccessRule) bool { return hasRule(was.Backend.Access, r) })
 	for _, old := range rules {
 		path := cmp.Or(inventory.CanonicalPath(old.Path), "/")
-		if old.HasCredentials() && !access.HasLogin(is.Backend.Access, path) {
+		switch {
+		case old.HasCredentials() && !access.HasLogin(is.Backend.Access, path):
 			all = append(all, Removal{Pool: is.Name, Field: accessField, Subject: "the login for " + path, Consequence: "is removed"})
+		case !hasRule(is.Backend.Access, old) && !access.Covers(added, path):
+			all = append(all, Removal{Pool: is.Name, Field: accessField, Subject: "an access rule for " + path, Consequence: "is removed"})
 		}
 	}
 	return all

@@ -13,6 +13,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/model/conflict"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
@@ -39,6 +40,8 @@ type PoolRequest struct {
 	desired *int // nil keeps the current size
 	// allowsEmpty lets a new pool start without droplets, and hasMode means that the request names autoscaling.mode.
 	allowsEmpty, hasMode bool
+	// givenSQLite names the request's secrets that are a SQLite database.
+	givenSQLite []string
 	// IsInitial ignores desired if the pool exists and autoscales.
 	IsInitial bool
 	// ETag must match the pool's, unless it is empty. With OrSame, a mismatch is allowed if the request changes nothing.
@@ -85,6 +88,7 @@ func FromApply(v *api.Violations, req *pb.ApplyRequest, lookups releaser.Lookups
 func newPoolRequest(m *pb.Pool, request releaser.Request) *PoolRequest {
 	w := &PoolRequest{Request: request}
 	w.hasMode = m.GetAutoscaling().GetMode() != pb.AutoscalingMode_AUTOSCALING_MODE_UNSPECIFIED
+	w.givenSQLite = conflict.SQLiteAmong(m.GetTemplate().GetContainer().GetSecrets())
 	if m != nil && m.Desired != nil && request.Deploy == nil {
 		w.desired = new(int(m.GetDesired()))
 	}

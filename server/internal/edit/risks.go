@@ -2,6 +2,7 @@ package edit
 
 import (
 	"context"
+	"slices"
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/conflict"
@@ -23,6 +24,7 @@ func (e *Editor) CheckRisks(ctx context.Context, st *inventory.State, requests [
 		}
 		asked := conflict.Request{
 			Pool: planned[i], HasSize: w.HasDesired() || w.allowsEmpty, HasMode: w.hasMode, SameAsSecret: e.sameAsSecret(ctx, st, planned[i]),
+			SQLiteSecrets: w.sqliteSecrets(st),
 		}
 		for _, risk := range conflict.FindNewRisks(st, after, asked) {
 			v.Check(false, w.Prefix+risk.Field, nil, risk.Text())
@@ -47,4 +49,13 @@ func (e *Editor) sameAsSecret(ctx context.Context, st *inventory.State, next *in
 		}
 	}
 	return names
+}
+
+// sqliteSecrets returns the secrets that a request adds, and whose values name a SQLite database.
+func (w *PoolRequest) sqliteSecrets(st *inventory.State) []string {
+	stored := st.Pools.Get(w.Spec.Name)
+	if stored == nil || stored.Template.Container == nil {
+		return w.givenSQLite
+	}
+	return slices.DeleteFunc(slices.Clone(w.givenSQLite), func(name string) bool { return stored.Template.Container.Secrets[name] != "" })
 }
