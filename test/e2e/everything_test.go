@@ -104,12 +104,15 @@ func startEverything(t *testing.T) *everything {
 	e.check(err)
 	e.receiveWebhooks()
 
-	file := e.write("shop.yml", strings.Replace(everythingFile, everythingLogin, "", 1)) // the login needs HTTPS
+	withoutLogin := strings.Replace(everythingFile, everythingLogin, "", 1) // the login needs a certificate
+	file := e.write("shop.yml", withoutLogin)
 	e.must("launch", "--yes", file)
 	e.address = e.account()["addresses"][0]
 	e.ca = startHubCA(t, hub, e.address, 8*time.Minute)
-	e.write("shop.yml", everythingFile+fmt.Sprintf(everythingIngress, e.ca.directory, e.ca.serverPEM))
-	e.must("apply", "-f", file)
+	ingress := fmt.Sprintf(everythingIngress, e.ca.directory, e.ca.serverPEM)
+	e.must("apply", "-f", e.write("shop.yml", withoutLogin+ingress))
+	eventually(t, "the site has its certificates", func() error { return e.visit(e.address) })
+	e.must("apply", "-f", e.write("shop.yml", everythingFile+ingress))
 	e.must("traffic", "web", "api=100", "--force")
 	e.must(originCertificate(t, e.write, 1, 365*24*time.Hour)...)
 	e.must("protect", "db-0")
