@@ -274,10 +274,25 @@ func (c *checker) ask(ctx context.Context) (*inventory.State, error) {
 		case err != nil:
 			return nil, err
 		case m.GetPool() != nil:
-			spec := api.SpecFromProto(m.GetPool())
+			spec, err := latestSpec(ctx, pb.NewPoolServiceClient(conn), m.GetPool())
+			if err != nil {
+				return nil, err
+			}
 			state.Pools.Set(spec.Name, &inventory.Pool{PoolSpec: spec, Desired: int(m.GetPool().GetDesired())})
 		case m.GetSettings() != nil:
 			*state.Settings = api.SettingsFromProto(m.GetSettings())
 		}
 	}
+}
+
+// latestSpec returns what was last applied to an exported pool. An export has the release that serves, and warns if a later one exists.
+func latestSpec(ctx context.Context, pools pb.PoolServiceClient, exported *pb.Pool) (inventory.PoolSpec, error) {
+	if len(exported.GetWarnings()) == 0 {
+		return api.SpecFromProto(exported), nil
+	}
+	latest, err := pools.GetPool(ctx, &pb.GetPoolRequest{Name: exported.GetName(), Secrets: true})
+	if err != nil {
+		return inventory.PoolSpec{}, err
+	}
+	return api.SpecFromProto(latest), nil
 }
