@@ -16,8 +16,8 @@ import (
 
 // Limit returns an answer without what is about pools that the caller's role does not extend to: resource names of pools and
 // of what is in them, wherever they stand, all messages that are about such a pool, and the names of these pools, their droplets and hosts
-// in doproxy's own texts. The answer itself may be shared with other calls, and stays as it is. What is no message is returned unchanged. st is the
-// whole inventory.
+// in doproxy's own texts. The answer itself may be shared with other calls, and stays as it is. What is no message is returned unchanged.
+// st is the whole inventory.
 func (i *Identity) Limit(st *inventory.State, answer any) any {
 	m, ok := answer.(proto.Message)
 	if !ok || !m.ProtoReflect().IsValid() {

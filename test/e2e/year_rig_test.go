@@ -293,7 +293,9 @@ func (y *year) setUpPipeline() {
 var backupHeader = regexp.MustCompile(`(?m)^(#|  time: ).*\n`)
 
 // stored returns the pools and settings, with a hash in place of each secret.
-func (y *year) stored() string { return backupHeader.ReplaceAllString(y.output("backup", "--allow-incomplete"), "") }
+func (y *year) stored() string {
+	return backupHeader.ReplaceAllString(y.output("backup", "--allow-incomplete"), "")
+}
 
 func (y *year) wantStored(after, want string) {
 	y.t.Helper()
