@@ -73,20 +73,7 @@ func parseWithSources(file string, data []byte, w world, sources Sources) (*Docu
 			decode(p, body, &PoolFile{}) // says what it should be
 			continue
 		}
-		if b := takeKey[Backup](p, body, backupKey); b != nil {
-			b.Nodes = nodesOf(data)
-			out.Backup = b
-		}
-		if f := takeKey[certificatesFile](p, body, certificatesKey); f != nil {
-			out.certificates = f
-		}
-		out.maintenance = append(out.maintenance, takeMaintenance(p, body)...)
-		if text := takeKey[string](p, body, recoveryKey); text != nil {
-			out.recoveryData = *text
-		}
-		if text := takeKey[string](p, body, nodeSettingsKey); text != nil {
-			out.nodeSettings = *text
-		}
+		out.takeBackupKeys(p, body, data)
 		var pools []Pool
 		at := func(int) string { return "" }
 		if !isSinglePool(body) {
@@ -99,12 +86,7 @@ func parseWithSources(file string, data []byte, w world, sources Sources) (*Docu
 			r.readTexts(decode(p, body, &f))
 			pools = []Pool{r.pool(&f, func(field string) string { return field })}
 		}
-		for i := range pools {
-			if name := pools[i].Name; name != "" {
-				p.isTaken(names, name, join(at(i), "name"))
-				sources[name] = poolSource{&problems{file: file, lines: p.lines}, at(i)}
-			}
-		}
+		sources.addPools(p, names, pools, at)
 		out.Pools = append(out.Pools, pools...)
 	}
 	if len(out.Pools) == 0 && out.Settings == nil && len(p.errors) == 0 {
@@ -115,6 +97,34 @@ func parseWithSources(file string, data []byte, w world, sources Sources) (*Docu
 	}
 	out.Warnings = p.warnings
 	return out, nil
+}
+
+// takeBackupKeys moves the keys that only backups have from one YAML document of data into d.
+func (d *Document) takeBackupKeys(p *problems, body *yaml.Node, data []byte) {
+	if b := takeKey[Backup](p, body, backupKey); b != nil {
+		b.Nodes = nodesOf(data)
+		d.Backup = b
+	}
+	if f := takeKey[certificatesFile](p, body, certificatesKey); f != nil {
+		d.certificates = f
+	}
+	d.maintenance = append(d.maintenance, takeMaintenance(p, body)...)
+	if text := takeKey[string](p, body, recoveryKey); text != nil {
+		d.recoveryData = *text
+	}
+	if text := takeKey[string](p, body, nodeSettingsKey); text != nil {
+		d.nodeSettings = *text
+	}
+}
+
+// addPools records where the current YAML document declares its pools, and reports a name that is in names already.
+func (s Sources) addPools(p *problems, names map[string]int, pools []Pool, at func(int) string) {
+	for i := range pools {
+		if name := pools[i].Name; name != "" {
+			p.isTaken(names, name, join(at(i), "name"))
+			s[name] = poolSource{&problems{file: p.file, lines: p.lines}, at(i)}
+		}
+	}
 }
 
 // addSettings adds the settings of one YAML document; said has those of the ones
