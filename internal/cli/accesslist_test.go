@@ -30,10 +30,10 @@ func TestAccessListHasEveryone(t *testing.T) {
 }
 
 func TestRevokingANameRemovesItsToken(t *testing.T) {
-	for group, exit := range map[string]int{"access": ExitRefused, "token": ExitOK} {
+	for _, group := range []string{"access", "token"} {
 		b := benchWithColleagues(t)
-		if got, want := b.run(group, "revoke", "carol"), "`doproxy token revoke script`"; got.exit != exit || !strings.Contains(got.err, want) {
-			t.Errorf("%s revoke: got %+v, want exit code %d and %s", group, got, exit, want)
+		if got, want := b.run(group, "revoke", "carol"), "`doproxy token revoke script`"; got.exit != ExitRefused || !strings.Contains(got.err, want) {
+			t.Errorf("%s revoke: got %+v, want exit code %d and %s", group, got, ExitRefused, want)
 		}
 		if got := b.run("token", "list", "-o", "json").out; strings.Contains(got, "tokens/carol") {
 			t.Errorf("%s revoke: got %s, want no token carol", group, got)

@@ -59,7 +59,8 @@ func checkRemaining(s *session.Session, name string) error {
 		return nil
 	}
 	warnOfCreated(s, name, created)
-	return remainingError(name, "to revoke them too, run `doproxy access revoke "+name+" --revoke-created`")
+	return remainingError(name, "to revoke them too, run `doproxy access revoke "+name+" --revoke-created`",
+		"to keep them, run `doproxy access revoke "+name+" --keep-created`")
 }
 
 func remainingError(name string, fixes ...string) error {
