@@ -28,7 +28,7 @@ type snapshot struct {
 func (e *everything) snapshot() (s snapshot) {
 	e.t.Helper()
 	b := e.balancers()[0]
-	s.backup = backupTime.ReplaceAllString(e.sh(b, "doproxy backup"), "")
+	s.backup = backupTime.ReplaceAllString(e.sh(b, "doproxy backup --allow-incomplete"), "")
 	for _, d := range e.cloud.Droplets() {
 		if e.cloud.Machine(d.ID) == nil {
 			s.droplets = append(s.droplets, fmt.Sprint(d.Name, " ", d.ID))
