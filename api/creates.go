@@ -27,7 +27,7 @@ func CreatesBlocked(p *pb.Pool) error {
 	wants := fmt.Sprintf("the desired size stays %d, and the droplets are created after the fix; change it with `doproxy scale %s=N`",
 		p.GetDesired(), pool)
 	if fix := backoff.GetFix(); fix != "" {
-		if p.GetActiveRollout().GetUndoGeneration() > 0 && field != inventory.TokenField {
+		if canRollBack(p.GetActiveRollout()) && field != inventory.TokenField {
 			fix += ", or roll back to the previous template with " + rollbackCommand(pool, p.GetActiveRollout())
 		}
 		wants = fix + ": " + wants

@@ -87,7 +87,7 @@ func RolloutStopped(m *pb.WatchRolloutResponse) error {
 	r, name := m.GetRollout(), m.GetRollout().GetName()
 	pool := ID(strings.TrimSuffix(name, "/rollout"))
 	var undo []string
-	if r.GetUndoGeneration() > 0 {
+	if canRollBack(r) {
 		undo = []string{"or roll back with " + rollbackCommand(pool, r)}
 	}
 	switch pause := r.GetPause(); {
@@ -120,7 +120,13 @@ func RolloutStopped(m *pb.WatchRolloutResponse) error {
 	return nil
 }
 
+func canRollBack(r *pb.Rollout) bool { return r.GetUndoGeneration() > 0 || r.GetUndoNeedsSecrets() }
+
 // rollbackCommand returns the command that undoes a rollout, with what that would bring back.
 func rollbackCommand(pool string, r *pb.Rollout) string {
-	return strings.TrimSpace("`doproxy rollback " + pool + "` " + r.GetUndoCaveat())
+	command := "doproxy rollback " + pool
+	if r.GetUndoNeedsSecrets() {
+		command += " --with-secrets"
+	}
+	return strings.TrimSpace("`" + command + "` " + r.GetUndoCaveat())
 }

@@ -85,6 +85,16 @@ func (p *Pool) RestoreTemplate(g *Generation) {
 	}
 }
 
+// ShareEndpoint gives the droplets of a template the former endpoint of another, if that has one.
+func (p *Pool) ShareEndpoint(from, to *Template) {
+	p.FormerEndpoints = slices.Clone(p.FormerEndpoints)
+	for i, e := range p.FormerEndpoints {
+		if slices.Contains(e.TemplateHashes, from.Hashes()[0]) {
+			p.FormerEndpoints[i].TemplateHashes = lists.Set(e.TemplateHashes, to.Hashes())
+		}
+	}
+}
+
 // KeepEndpoints has next, which is to take the place of the pool of its name in the state, remember the endpoints of former templates. A
 // template that comes back without another endpoint in the same request has its own again.
 //

@@ -11,7 +11,7 @@ import (
 const maxGenerationData = 256 << 10
 
 // MaxRolloutOps is how many operations the start of a rollout adds to a transaction at most.
-const MaxRolloutOps = 3 + maxExpired
+const MaxRolloutOps = 4 + maxExpired
 
 // maxExpired bounds how many generations one rollout deletes; the next one deletes the rest.
 const maxExpired = 2

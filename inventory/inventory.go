@@ -141,8 +141,12 @@ type Pool struct {
 	Withdrawn []Withdrawal `json:"withdrawn,omitempty"`
 	// ReplacedSecrets has the encrypted values that earlier versions record instead. The pool's next change moves them to Withdrawn.
 	ReplacedSecrets map[string]string `json:"replaced_secrets,omitempty"`
-	// RevertedSecrets names the secrets whose change an automatic rollback has undone, until they are set or deleted. Sorted.
+	// RevertedSecrets names the secrets whose unfinished rotation a rollback has undone, until they are set or deleted. Sorted.
 	RevertedSecrets []string `json:"reverted_secrets,omitempty"`
+	// HeldSecrets has the encrypted secrets that a rollback left out, because its droplets are older. The next release gets them again.
+	HeldSecrets map[string]string `json:"held_secrets,omitempty"`
+	// Service is the leader's latest evidence about a release that completed without passing. It may be of an earlier generation.
+	Service *Service `json:"service,omitempty"`
 	// Volumes is nil unless an image of the pool has declared volumes for lasting data.
 	Volumes *ImageVolumes `json:"volumes,omitempty"`
 

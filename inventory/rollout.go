@@ -241,6 +241,10 @@ type Generation struct {
 	LastState string `json:"last_state,omitempty"`
 	// Guard is the Rollout.Guard of a generation that has ended.
 	Guard *GuardResult `json:"guard,omitempty"`
+	// Service is set when a generation ends that completed without passing, if its clients have shown how well it works.
+	Service *Service `json:"service,omitempty"`
+	// OriginalSecrets are those that Template had before it got newer values, so that a pool without droplets could wake with it.
+	OriginalSecrets map[string]string `json:"original_secrets,omitempty"`
 
 	Mod Revision `json:"-"`
 

@@ -143,7 +143,7 @@ apply the file. A rolling update replaces the droplets, and the command waits fo
     doproxy deploy web ghcr.io/acme/shop:v2
     doproxy apply -f web.yml
     doproxy rollout history web  # releases and their outcomes
-    doproxy rollback web         # return to the previous release
+    doproxy rollback web         # return to the last release that worked
 
 In CI/CD, set DOPROXY_SERVER, DOPROXY_CA_FILE and DOPROXY_API_TOKEN. The manual has more:
 

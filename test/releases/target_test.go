@@ -1,11 +1,14 @@
 package releases_test
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
+	"github.com/doproxy/doproxy/internal/model/lists"
+	"github.com/doproxy/doproxy/test/agenttest"
 )
 
 // deployFailing completes a deploy of each version, although the guard measures that it fails many requests.
@@ -65,5 +68,78 @@ func TestRollbackOfLinkedPoolNamesItsSource(t *testing.T) {
 		time.Sleep(time.Minute)
 
 		s.wantWithout(s.expect(4, "rollback jobs", "run this command on shop"), "--to")
+	})
+}
+
+func TestRollbackSkipsBrokenReleaseThatSkippedGuard(t *testing.T) {
+	run(t, shop("min: 1"), func(s site) {
+		defer s.StartClients("shop").Stop()
+		s.script("shop", "v2", failsAll)
+		s.expect(0, "deploy shop shop:v2 --skip-guard")
+		time.Sleep(30 * time.Second)
+		s.try(s.setSecret("rotated"))
+
+		s.wantList("buttons", s.rollbackButtons(), "1")
+		s.expect(0, "rollback shop --to 2 --with-secrets --dry-run", "generation 2 failed", "requests failed")
+		s.expect(0, "rollback shop")
+		s.wantList("serving", s.serving(), "v1")
+		s.wantSecret("rotated")
+
+		s.wantList("buttons after the rollback", s.rollbackButtons())
+		s.wantWithout(s.expect(4, "rollback shop", "already a rollback"), "--to N):")
+	})
+}
+
+// rollbackButtons returns the generations that the pool's page offers.
+func (s site) rollbackButtons() (targets []string) {
+	page, err := agenttest.NewBrowser(s.Nodes[0].Connect()).Get("/pools/shop")
+	s.check(err)
+	for _, m := range regexp.MustCompile(`change/undo\?[^"]*to=(\d+)`).FindAllStringSubmatch(page, -1) {
+		targets = append(targets, m[1])
+	}
+	return lists.Set(targets)
+}
+
+func TestRollbackReturnsToReleaseThatWasNotAtFault(t *testing.T) {
+	for name, prepare := range map[string]func(site){
+		"it recovered": func(s site) {
+			s.deployFailing("v2")
+			s.script("shop", "v2", works)
+			time.Sleep(3 * time.Minute)
+		},
+		"it skipped the guard, served well, and met an outage": func(s site) {
+			s.expect(0, "deploy shop shop:v2 --skip-guard")
+			time.Sleep(3 * time.Minute)
+			s.script("shop", "v2", failsAll)
+			time.Sleep(time.Minute)
+		},
+		"it was deployed during an outage": func(s site) {
+			s.script("shop", "v1", failsAll)
+			s.script("shop", "v2", failsAll)
+			time.Sleep(time.Minute)
+			s.expect(4, "deploy shop shop:v2")
+			time.Sleep(time.Minute)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, shop("min: 2, rollout: {max_error_rate: 60%}"), func(s site) {
+				defer s.StartClients("shop").Stop()
+				prepare(s)
+				s.expect(0, "deploy shop shop:v3")
+
+				s.wantWithout(s.expect(0, "rollback shop --dry-run", "template of generation 2"), "failed")
+			})
+		})
+	}
+}
+
+func TestRollbackNeverDefaultsToFailedRelease(t *testing.T) {
+	run(t, shop("min: 0"), func(s site) {
+		s.script("shop", "v1", failsAll)
+		s.expect(4, "scale shop=1")
+		s.expect(0, "deploy shop shop:v2")
+
+		s.expect(4, "rollback shop", "no earlier release has worked", "--to N")
+		s.expect(0, "rollback shop --to 1 --dry-run", "generation 1 failed")
 	})
 }

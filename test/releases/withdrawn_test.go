@@ -64,20 +64,16 @@ func TestWithdrawnSecretIsNamedWhereRollbackIsOffered(t *testing.T) {
 		s.expect(0, "deploy shop shop:v2")
 		s.wantWithout(s.expect(0, "rollback shop --dry-run"), "brings back")
 		s.expect(0, s.setSecret("rotated"))
-		s.expect(0, "rollback shop --dry-run -o json", warning)
-		page, err := agenttest.NewBrowser(s.Nodes[0].Connect()).Get("/change/undo?name=pools/shop&generation=3&to=2")
-		s.check(err)
-		if !strings.Contains(page, warning) {
-			s.t.Errorf("got the preview %q, want %q in it", page, warning)
-		}
+		s.expect(0, "rollback shop --with-secrets --dry-run -o json", warning)
+		s.wantList("buttons", s.rollbackButtons(), "1")
 
 		s.script("shop", "v2", crashes)
 		time.Sleep(2 * time.Minute)
-		s.expect(0, "status", "Generation 3 changed only secret DB", "`doproxy rollback shop` (which "+warning)
+		s.expect(0, "status", "Generation 3 changed only secret DB", "`doproxy rollback shop --with-secrets` (which "+warning)
 		s.expect(0, "status -o json", "`doproxy logs --app --pool shop`. Only if the change is at fault, roll back with",
-			"`doproxy droplet list shop`. Only if the recent release is at fault, `doproxy rollback shop`")
+			"`doproxy droplet list shop`. Only if the recent release is at fault, `doproxy rollback shop --with-secrets`")
 
-		output := s.expect(0, "rollback shop --to 1 --dry-run", warning)
+		output := s.expect(0, "rollback shop --to 1 --with-secrets --dry-run", warning)
 		s.expect(0, regexp.MustCompile(`deploy shop shop:v1@sha256:\w+`).FindString(output))
 		s.wantSecret("rotated")
 
@@ -89,7 +85,7 @@ func TestWithdrawnSecretIsNamedWhereRollbackIsOffered(t *testing.T) {
 }
 
 func TestWithdrawnSecretIsProblemAfterAutomaticRollback(t *testing.T) {
-	const problem = "An automatic rollback brought back an earlier version of secret DB"
+	const problem = "A rollback brought back an earlier version of secret DB"
 	for name, resolve := range map[string]func(site) string{
 		"current value": func(s site) string { return s.setSecret("original") },
 		"correct file":  func(s site) string { return s.applySecret("rotated") },

@@ -7,7 +7,6 @@ import (
 	"github.com/doproxy/doproxy/fleet/internal/draft"
 	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/internal/model/condition"
-	"github.com/doproxy/doproxy/internal/model/problem"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -114,7 +113,7 @@ func reportPanic(p *draft.Pool, down []*draft.Droplet, serving int) {
 	} else if failsAfterRelease(p) {
 		outcome += ", and the completed rollout is not rolled back automatically"
 		fix = "find the cause with `doproxy droplet list " + p.Name() + "`. Only if the recent release is at fault, " +
-			problem.RollbackCommand(p.View.State, p.Record()) + " rolls it back"
+			release.UndoCommand(p.View.State, p.Record()) + " rolls it back"
 	}
 	p.Notes.AddCondition("healing "+p.Name(), condition.HealingHeld, p.Name(), "", fmt.Sprintf(
 		"pool %s: %d of %d droplets fail their health check. The application or the check is the likely cause, so %s",

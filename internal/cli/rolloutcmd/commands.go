@@ -185,16 +185,19 @@ func rollbackCommand(c *session.CLI) *cobra.Command {
 	req := &doproxyv1.UndoRolloutRequest{}
 	cmd := &cobra.Command{
 		Use: "rollback POOL", GroupID: command.GroupPools, Short: "Roll a pool back to an earlier release",
-		Long: `Roll a pool back to the last fully deployed template before the current one, or with --to
-to any generation in its history, and wait for the result. The rollback starts immediately,
-without a canary, even if the rollout is paused. Droplets that already match are kept.
-After a complete rollout, it skips releases whose requests failed, if an earlier one worked.
-In a terminal, it asks first if the release may reject the name of a renamed site.
+		Long: `Roll a pool back to the last release that worked, or with --to to any generation in its
+history, and wait for the result. The rollback starts immediately, without a canary, even if the
+rollout is paused. Droplets that already match are kept.
+
+Secrets keep their current values unless you pass --with-secrets. Routes and access rules never
+change. In a terminal, it asks first if the release has failed before, may reject the name of a
+renamed site, or undoes the unfinished change of a secret.
 
 Revert your pool file too, or the next doproxy apply deploys its template again.`,
-		Example: "  doproxy rollback web --dry-run\n  doproxy rollback web --to 2",
+		Example: "  doproxy rollback web --dry-run\n  doproxy rollback web --to 2\n  doproxy rollback web --with-secrets",
 	}
-	cmd.Flags().Int64Var(&req.ToGeneration, "to", 0, "`GENERATION` to roll back to (default: the last fully deployed one)")
+	cmd.Flags().Int64Var(&req.ToGeneration, "to", 0, "`GENERATION` to roll back to (default: the last one that worked)")
+	cmd.Flags().BoolVar(&req.WithSecrets, "with-secrets", false, "also restore that release's secrets, even if they were replaced")
 	_ = cmd.RegisterFlagCompletionFunc("to", completeGenerations(c))
 	var yes bool
 	command.YesFlag(cmd, &yes)
@@ -221,7 +224,9 @@ Revert your pool file too, or the next doproxy apply deploys its template again.
 // confirmRollback asks before a rollback that may fail clients. It leaves the errors of its dry run to the request itself, which may be a
 // repeat of one that has succeeded.
 func confirmRollback(s *session.Session, req *doproxyv1.UndoRolloutRequest) error {
-	dryRun := &doproxyv1.UndoRolloutRequest{Name: req.GetName(), ToGeneration: req.GetToGeneration(), ValidateOnly: true}
+	dryRun := &doproxyv1.UndoRolloutRequest{
+		Name: req.GetName(), ToGeneration: req.GetToGeneration(), WithSecrets: req.GetWithSecrets(), ValidateOnly: true,
+	}
 	plan, _ := s.UndoRollout(s.Ctx, dryRun)
 	if !slices.ContainsFunc(plan.GetWarnings(), (*doproxyv1.PoolWarning).GetDisruptive) {
 		return nil

@@ -1,5 +1,6 @@
 // Package firstrelease is the leader's controller that probes the first release of each new web pool, and stores the verdict. It does
-// the same for checks that are set without a rollout, and changes no droplet. Package release in internal/model has the rules.
+// the same for checks that are set without a rollout, and records what clients get from a release that completed without passing. It
+// changes no droplet. Package release in internal/model has the rules.
 package firstrelease
 
 import (
@@ -19,6 +20,7 @@ type controller struct {
 	probe     probes.Prober
 	watches   map[string]*release.FirstWatch // by pool
 	checks    map[string]*release.CheckWatch // by pool
+	reviews   map[string]release.Review      // by pool
 }
 
 // New returns the controller for one term of leadership. probe must report client errors.
@@ -32,7 +34,7 @@ func New(keys inventory.Keys, scheduler *probes.Scheduler, probe probes.Prober) 
 
 func isUnused(st *inventory.State) bool {
 	for p := range st.Pools.Values() {
-		if release.IsFirstPending(p) || release.IsCheckRunPending(p) {
+		if release.IsFirstPending(p) || release.IsCheckRunPending(p) || release.IsUnderReview(st, p) {
 			return false
 		}
 	}
@@ -48,6 +50,8 @@ func (c *controller) plan(v control.View) (out control.Plan) {
 
 	known := c.watches
 	knownChecks := c.checks
+	knownReviews := c.reviews
+	c.reviews = map[string]release.Review{}
 	c.watches = map[string]*release.FirstWatch{}
 	c.checks = map[string]*release.CheckWatch{}
 	for p := range st.Pools.Values() {
@@ -62,8 +66,21 @@ func (c *controller) plan(v control.View) (out control.Plan) {
 			c.checks[p.Name] = w
 			c.add(&out, w.Advance(st, p, v.Now), v.Now)
 		}
+		c.review(&out, v, p, knownReviews[p.Name])
 	}
 	return out
+}
+
+// review stores new evidence about a pool's release, unless a verdict is on its way.
+func (c *controller) review(out *control.Plan, v control.View, p *inventory.Pool, known release.Review) {
+	if !release.IsUnderReview(v.State, p) || release.IsFirstPending(p) || release.IsCheckRunPending(p) {
+		return
+	}
+
+	review, next := known.Advance(v.State, p, v.Now)
+	c.reviews[p.Name] = review
+	out.Next = timing.Sooner(out.Next, review.Due(v.Now))
+	c.add(out, release.FirstStep{Writes: release.Writes{Pool: next}}, v.Now)
 }
 
 // add adds one pool's step to a plan.

@@ -48,7 +48,7 @@ var accessTypes = []Entry{
 	},
 	{
 		Type: SecretsReverted, Kind: Condition, Severity: Warning,
-		Meaning:  "An automatic rollback has brought back a secret that was changed or deleted.",
+		Meaning:  "A rollback has undone the change of a secret before that had finished rolling out.",
 		Fix:      "Set the secret again, even to its current value, or delete it.",
 		Paging:   Paging{NeedsAction: true, AddsImpact: true},
 		Progress: Unrelated,

@@ -41,6 +41,8 @@ type Intent struct {
 	IsRetry bool
 	// KeepsAdditions makes an Undo keep the tags and SSH keys that were added since Target.
 	KeepsAdditions bool
+	// WithSecrets makes an Undo restore the secrets of Target too, even if their values were replaced.
+	WithSecrets bool
 }
 
 // Begin returns all writes of an intent. They always have the pool, and have generations only if a rollout begins. A rollout in progress
@@ -79,14 +81,9 @@ func resolve(st *inventory.State, in Intent) (*inventory.Pool, origin) {
 	next := new(*in.Pool)
 	switch in.Kind {
 	case Undo:
-		next.RestoreTemplate(in.Target)
-		if in.KeepsAdditions {
-			next.Template = WithAdditions(next.Template, &in.Pool.Template)
-		}
-		return next, origin{inventory.TriggerUndo, in.Target.Number}
+		return RolledBackPool(st, in), origin{inventory.TriggerUndo, in.Target.Number}
 	case Revert:
-		next.RestoreTemplate(in.Target)
-		return next, origin{inventory.TriggerRevert, in.Target.Number}
+		return RolledBackPool(st, in), origin{inventory.TriggerRevert, in.Target.Number}
 	case FollowSource:
 		return next, takeRelease(st, next, in.Source)
 	case Restart:
@@ -100,6 +97,17 @@ func resolve(st *inventory.State, in Intent) (*inventory.Pool, origin) {
 		}
 	}
 	return next, origin{trigger: inventory.TriggerTemplate}
+}
+
+// RolledBackPool returns a copy of the pool of an Undo or a Revert, with the template that it restores.
+func RolledBackPool(st *inventory.State, in Intent) *inventory.Pool {
+	next := new(*in.Pool)
+	next.RestoreTemplate(in.Target)
+	if in.KeepsAdditions {
+		next.Template = WithAdditions(next.Template, &in.Pool.Template)
+	}
+	restoreSecrets(st, next, in)
+	return next
 }
 
 // prepare records in next what changes together with its template.

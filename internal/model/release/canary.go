@@ -138,6 +138,5 @@ func (m *machine) pauseInconclusive(why string) {
 	m.editRollout().Paused = &inventory.RolloutPause{Since: m.Now, Reason: inventory.PausedInconclusive, Message: why}
 	m.step.addEvent(condition.RolloutInconclusive, m.Pool.Name,
 		fmt.Sprintf("the canary analysis of generation %d is inconclusive: %s", m.Rollout.Generation, why),
-		fmt.Sprintf("continue with `doproxy rollout promote %s`, or roll back with `doproxy rollback %[1]s`", m.Pool.Name)+
-			UndoCaveat(m.State, m.Rollout))
+		"continue with `doproxy rollout promote "+m.Pool.Name+"`, or roll back with "+UndoCommand(m.State, m.Pool))
 }

@@ -144,10 +144,14 @@ func UndoAdvice(st *inventory.State, r *inventory.Rollout) string {
 	if IsRollback(st, r) {
 		return "this is already a rollback: `doproxy rollback " + r.Pool + " --to N` selects another generation"
 	}
-	if hasNoWayBack(st, r) {
+	p := st.Pools.Get(r.Pool)
+	switch {
+	case p == nil, hasNoWayBack(st, r):
 		return "no earlier release has served, so apply a fixed template"
+	case LastGood(st, r) == nil && Predecessor(st, r) != nil:
+		return "no earlier release has worked, so apply a fixed template"
 	}
-	return "`doproxy rollback " + r.Pool + "` rolls back" + UndoCaveat(st, r)
+	return "roll back with " + UndoCommand(st, p)
 }
 
 // hasNoWayBack reports whether none of the releases before an unfinished rollout has served.

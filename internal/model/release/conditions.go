@@ -88,7 +88,8 @@ func failureFix(st *inventory.State, p *inventory.Pool, r *inventory.Rollout) st
 	if hasNoWayBack(st, r) || hasSourceNoWayBack(st, p) {
 		return "apply a fixed template, " + retry
 	}
-	return fmt.Sprintf("apply a fixed template, roll back with `doproxy rollback %s`%s, %s", ownerOfFailure(st, p), UndoCaveat(st, r), retry)
+	owner := cmp.Or(st.Pools.Get(ownerOfFailure(st, p)), p)
+	return "apply a fixed template, roll back with " + UndoCommand(st, owner) + ", " + retry
 }
 
 // hasSourceNoWayBack reports whether only its source could roll a linked pool back, and no earlier release of the source has served.
@@ -108,21 +109,6 @@ func SiteDownMessage(st *inventory.State, r *inventory.Rollout) string {
 			r.Generation, r.Pool, r.Generation-1, r.Guard.Message)
 	}
 	return fmt.Sprintf("generation %d of pool %s is in service, and fails most of its requests: %s", r.Generation, r.Pool, r.Guard.Message)
-}
-
-// ReturnTarget returns the generation that ReturnAdvice recommends after a rollback, or nil. A linked pool follows its source instead.
-func ReturnTarget(st *inventory.State, r *inventory.Rollout) *inventory.Generation {
-	previous := st.Generation(r.Pool, r.Generation-1)
-	if !IsRollback(st, r) || previous == nil {
-		return nil
-	}
-	if previous.Failure != "" || previous.Template.Source() != "" {
-		return nil
-	}
-	if hasFailedRequests(previous) {
-		return lastAlternativeToSuggest(st, r)
-	}
-	return previous
 }
 
 // ReturnAdvice says how to return to a release that worked, after a rollout that has completed.
@@ -145,24 +131,27 @@ func rolloutToUndo(st *inventory.State, r *inventory.Rollout) *inventory.Rollout
 }
 
 func returnAdvice(st *inventory.State, r *inventory.Rollout) string {
-	command := "doproxy rollback " + r.Pool
-	previous := lastServedBefore(st, r.Pool, beforeRestarts(st, r))
-	if IsRollback(st, r) { // a second rollback must name its target
-		command += fmt.Sprintf(" --to %d", r.Generation-1)
-		previous = st.Generation(r.Pool, r.Generation-1)
-		if previous != nil && previous.Failure != "" {
-			return "the release that was rolled back failed too, so check the services that both use, or deploy a fix"
-		}
-	}
 	p := st.Pools.Get(r.Pool)
-	caveat := RollbackCaveat(st, p, previous)
-	if !hasFailedRequests(previous) {
-		return "return to the previous release with `" + command + "`" + caveat
+	previous := Predecessor(st, r)
+	target := LastGood(st, r)
+	if IsRollback(st, r) {
+		previous = st.Generation(r.Pool, r.Generation-1)
+		target = ReturnTarget(st, r)
 	}
 
-	if g := lastAlternativeToSuggest(st, r); g != nil {
-		return fmt.Sprintf("return to the last release that worked with `doproxy rollback %s --to %d`%s", r.Pool, g.Number,
-			RollbackCaveat(st, p, g))
+	switch {
+	case p == nil, previous == nil:
+		return "deploy a fix"
+	case target == nil && KnownFailure(st, previous) == "": // a linked pool's own rollback
+		return "return to the previous release with " + RollbackCommand(st, p, previous)
+	case target == nil && IsRollback(st, r):
+		return "the release that was rolled back failed too, so check the services that both use, or deploy a fix"
+	case target == nil:
+		return "deploy a fix, because the previous release failed too: " + KnownFailure(st, previous)
+	case target != previous:
+		return "return to the last release that worked with " + RollbackCommand(st, p, target)
+	case IsRollback(st, r): // a second rollback must name its target
+		return "return to the previous release with " + RollbackCommand(st, p, target)
 	}
-	return fmt.Sprintf("deploy a fix, or return with `%s`%s to the previous release, in which %s", command, caveat, previous.Guard.Message)
+	return "return to the previous release with " + UndoCommand(st, p)
 }

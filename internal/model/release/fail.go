@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/condition"
-	"github.com/doproxy/doproxy/internal/model/lists"
-	"github.com/doproxy/doproxy/internal/model/withdrawn"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -67,8 +65,6 @@ func revert(st *inventory.State, p *inventory.Pool, target *inventory.Generation
 		failed.Analysis = decision.Analysis
 	}
 
-	undone := Returning(st, p, &target.Template).Where(withdrawn.Credential.IsSecret)
-	w.Pool.RevertedSecrets = lists.Set(p.RevertedSecrets, undone.Names())
 	message := fmt.Sprintf("generation %d was rolled back: %s", failed.Number, failed.Failure)
 	w.addEvent(condition.RolloutReverted, p.Name, message+ReturnedText(st, failed, w.Generation), "")
 	return w

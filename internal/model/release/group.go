@@ -1,6 +1,7 @@
 package release
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -38,7 +39,10 @@ func Follow(st *inventory.State, p *inventory.Pool, now time.Time) Writes {
 	if w := shareSkippedGuard(st, p); !w.IsEmpty() {
 		return w
 	}
-	return endHold(st, p, now)
+	if w := endHold(st, p, now); !w.IsEmpty() {
+		return w
+	}
+	return forwardWhileEmpty(st, p)
 }
 
 // groupFailurePrefix precedes the name of the pool that failed in the Failure of its source. It is part of the stored format, because
@@ -79,7 +83,7 @@ func takeRelease(st *inventory.State, next, source *inventory.Pool) origin {
 	result := origin{trigger: inventory.TriggerTemplate}
 	begun := st.Generation(source.Name, CurrentRollout(st, source).Generation)
 
-	switch earlier := lastWithRelease(st, current, source); {
+	switch earlier := lastWithRelease(st, current, source, begun); {
 	case Same(current.Template.Container, shared):
 	case isRollback(begun) && earlier != nil:
 		followRollback(st, next, earlier, begun.Trigger == inventory.TriggerRevert)
@@ -100,11 +104,17 @@ func takeRelease(st *inventory.State, next, source *inventory.Pool) origin {
 	return result
 }
 
-// lastWithRelease returns the latest complete generation in which a linked pool had its source's current release, or nil.
-func lastWithRelease(st *inventory.State, p, source *inventory.Pool) *inventory.Generation {
+// lastWithRelease returns the latest complete generation in which a linked pool had its source's current release, or nil. If that began
+// with a rollback, it may have had earlier secrets.
+func lastWithRelease(st *inventory.State, p, source *inventory.Pool, begun *inventory.Generation) *inventory.Generation {
+	var restored *inventory.Container
+	if isRollback(begun) {
+		restored = cmp.Or(st.Generation(source.Name, begun.Restored), begun).Template.Container
+	}
+
 	for _, g := range st.PoolGenerations(p.Name) {
-		hasRelease := g.Template.Source() == source.Name && Same(g.Template.Container, source.Template.Container)
-		if hasRelease && !g.Completed.IsZero() {
+		hasRelease := Same(g.Template.Container, source.Template.Container) || Same(g.Template.Container, restored)
+		if hasRelease && g.Template.Source() == source.Name && !g.Completed.IsZero() {
 			return g
 		}
 	}

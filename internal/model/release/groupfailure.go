@@ -132,5 +132,5 @@ func DescribeSplit(st *inventory.State, p *inventory.Pool) (message, fix string)
 	if source.Template.Container.Image == survivor.Template.Container.Image {
 		message = fmt.Sprintf("pool %s runs the new release, and pool %s keeps the previous one", source.Name, p.Name)
 	}
-	return message, "or roll both back with `doproxy rollback " + source.Name + "`" + UndoCaveat(st, CurrentRollout(st, source))
+	return message, "or roll both back with " + UndoCommand(st, source)
 }

@@ -61,8 +61,8 @@ func rolloutOutcome(st *inventory.State, p *inventory.Pool, g *inventory.Generat
 	switch {
 	case g.Number == r.Generation:
 		return currentOutcome(StateOf(st, p), r)
-	case isRollback(next) && g.Failure == "" && hasFailedRequests(g):
-		return RolledBack, "by request, after " + g.Guard.Message
+	case isRollback(next) && g.Failure == "" && isAtFault(g):
+		return RolledBack, "by request, after " + faultOf(g)
 	case isRollback(next) && g.Failure == "":
 		return RolledBack, "by request"
 	case isRollback(next):
@@ -72,7 +72,23 @@ func rolloutOutcome(st *inventory.State, p *inventory.Pool, g *inventory.Generat
 	case g.Completed.IsZero():
 		return Superseded, fmt.Sprintf("generation %d began before it completed", g.Number+1)
 	}
-	return completedOutcome(g.Guard)
+	return servedOutcome(g)
+}
+
+// servedOutcome returns the outcome of a complete generation that has ended. What its clients got later outweighs its rollout's verdict.
+func servedOutcome(g *inventory.Generation) (outcome Outcome, reason string) {
+	outcome, reason = completedOutcome(g.Guard)
+	switch {
+	case g.Service == nil:
+		return outcome, reason
+	case g.Service.Result == inventory.ServedBadly:
+		return Failing, g.Service.Message
+	case g.Service.Result == inventory.ServedInOutage:
+		return Unverified, "the pool was already failing when it was deployed"
+	case outcome == Failing:
+		return Outcome(Complete), "it served well after failing at first"
+	}
+	return outcome, reason
 }
 
 func currentOutcome(state State, r *inventory.Rollout) (outcome Outcome, reason string) {
@@ -101,109 +117,6 @@ func completedOutcome(guard *inventory.GuardResult) (outcome Outcome, reason str
 func IsRejected(st *inventory.State, g *inventory.Generation) bool {
 	next := st.Generation(g.Pool, g.Number+1)
 	return g.Failure != "" || (next != nil && next.Restored > 0)
-}
-
-// LastGood returns the default target of a rollback, or nil. That is the previous release that has served, unless it is known to fail and
-// an earlier one worked.
-func LastGood(st *inventory.State, r *inventory.Rollout) *inventory.Generation {
-	if IsInProgress(r) { // the rollback abandons it, and returns to the droplets that still serve
-		return lastServedBefore(st, r.Pool, r.Generation)
-	}
-
-	previous := lastServedBefore(st, r.Pool, beforeRestarts(st, r))
-	if previous == nil { // only restarts have followed the pool's first release
-		return lastServedBefore(st, r.Pool, r.Generation)
-	}
-	if isKnownToFail(st, previous) {
-		return cmp.Or(lastWorkingAlternative(st, r), previous)
-	}
-	return previous
-}
-
-// beforeRestarts returns the number of the generation that introduced a rollout's template. Only restarts have followed it.
-func beforeRestarts(st *inventory.State, r *inventory.Rollout) int64 {
-	for number := r.Generation; ; number-- {
-		if g := st.Generation(r.Pool, number); g == nil || g.Trigger != inventory.TriggerRestart {
-			return number
-		}
-	}
-}
-
-// lastServedBefore returns the latest generation before a number that has served, or nil. A container's release must not have been
-// rejected since.
-func lastServedBefore(st *inventory.State, pool string, number int64) *inventory.Generation {
-	for _, g := range st.PoolGenerations(pool) {
-		if g.Number >= number || g.Completed.IsZero() {
-			continue
-		}
-		if g.Template.Container == nil || !IsRejected(st, g) {
-			return g
-		}
-	}
-	return nil
-}
-
-// lastWorkingAlternative returns the latest generation that has served with another template than the rollout's, or nil. That template
-// must not have failed or been rolled back since, and returning to it must not link or unlink the pool.
-func lastWorkingAlternative(st *inventory.State, r *inventory.Rollout) *inventory.Generation {
-	return lastAlternative(st, r, func(g *inventory.Generation) bool { return IsRejected(st, g) })
-}
-
-// lastAlternativeToSuggest also accepts a release that an operator has rolled back although it worked. Only an operator returns to that.
-func lastAlternativeToSuggest(st *inventory.State, r *inventory.Rollout) *inventory.Generation {
-	hasFailed := func(g *inventory.Generation) bool { return g.Failure != "" }
-	return cmp.Or(lastWorkingAlternative(st, r), lastAlternative(st, r, hasFailed))
-}
-
-// isKnownToFail reports whether a generation that has served was measured as failing its requests, or has failed in a linked pool.
-func isKnownToFail(st *inventory.State, g *inventory.Generation) bool {
-	return hasFailedRequests(g) || slices.ContainsFunc(Linked(st, g.Pool), func(linked *inventory.Pool) bool {
-		return hasRejectedRelease(st, linked, g.Template.Container)
-	})
-}
-
-// hasRejectedRelease reports whether a linked pool has tried a release of its source, and never completed it because it failed.
-func hasRejectedRelease(st *inventory.State, linked *inventory.Pool, c *inventory.Container) bool {
-	hasFailed := false
-	for _, g := range st.PoolGenerations(linked.Name) {
-		if !Same(g.Template.Container, c) {
-			continue
-		}
-		if !g.Completed.IsZero() {
-			return false
-		}
-		hasFailed = hasFailed || (g.Failure != "" && Reason(g.FailureReason) != OutageLasted)
-	}
-	return hasFailed
-}
-
-func lastAlternative(st *inventory.State, r *inventory.Rollout, isExcluded func(*inventory.Generation) bool) *inventory.Generation {
-	current := st.Generation(r.Pool, r.Generation)
-	if current == nil {
-		return nil
-	}
-
-	excluded := []*inventory.Template{&current.Template}
-	for _, g := range st.PoolGenerations(r.Pool) {
-		if g.Template.Source() != current.Template.Source() {
-			return nil
-		}
-		if isKnownToFail(st, g) || isExcluded(g) {
-			excluded = append(excluded, &g.Template)
-		}
-		if !g.Completed.IsZero() && !slices.ContainsFunc(excluded, g.Template.IsEquivalent) {
-			return g
-		}
-	}
-	return nil
-}
-
-// hasFailedRequests reports whether an earlier generation completed although the guard measured that its requests fail. g may be nil.
-func hasFailedRequests(g *inventory.Generation) bool {
-	if g == nil || g.Guard == nil {
-		return false
-	}
-	return g.Guard.Verdict == inventory.VerdictFailed
 }
 
 // RollbackInProgress returns the generation of the rollback that a request for one joins, or nil. to is the generation that the request

@@ -36,7 +36,7 @@ func mayHang(st *inventory.State, d *inventory.Droplet) bool {
 
 	g := st.Generation(d.Pool, d.Generation)
 	hasFailed := g != nil && g.Failure != ""
-	if !hasFailed && !hasFailedRequests(g) {
+	if !hasFailed && !isAtFault(g) {
 		drained.TemplateHash = "" // IsFaulty then ignores rollbacks
 	}
 	return st.IsFaulty(&drained)

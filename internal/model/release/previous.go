@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/judge"
+	"github.com/doproxy/doproxy/internal/model/withdrawn"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -28,12 +29,20 @@ func (s start) stableNumber() int64 {
 		return s.last.Generation
 	}
 	if restored := restoredBy(s.st, s.last); restored != nil {
-		return restored.Number // the release that was being rolled back is no fallback
+		return s.stableOfRollback(restored) // the release that was being rolled back is no fallback
 	}
 	if s.isLastPromising() && s.isStableInSource() {
 		return s.last.Generation
 	}
 	return s.last.Stable
+}
+
+// stableOfRollback returns the generation that an unfinished rollback restores, or its own if that has other secrets.
+func (s start) stableOfRollback(restored *inventory.Generation) int64 {
+	if len(withdrawn.ChangedSecrets(restored.Template.Container, s.current.Template.Container)) > 0 {
+		return s.last.Generation
+	}
+	return restored.Number
 }
 
 // isLastPromising reports whether the last rollout has shown no fault, and either serves or has already stopped the old droplets.
@@ -109,6 +118,7 @@ func (s start) endGeneration() *inventory.Generation {
 	if s.isLastStable() {
 		ended.Guard = finalGuard(p, s.last, s.last.Guard)
 	}
+	ended.Service = s.finalService(ended)
 
 	if ended.Failure != "" && StateOf(s.st, p) != Failed { // an operator has resumed it since
 		clearFailure(ended)

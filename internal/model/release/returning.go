@@ -28,8 +28,10 @@ func RollbackCaveat(st *inventory.State, p *inventory.Pool, target *inventory.Ge
 	if p == nil || target == nil {
 		return ""
 	}
+	next := RolledBackPool(st, Intent{Kind: Undo, Pool: p, Target: target, WithSecrets: UndoesOnlySecrets(p, target)})
+
 	var effects []string
-	if found := Returning(st, p, &target.Template); len(found) > 0 {
+	if found := Returning(st, p, &next.Template); len(found) > 0 {
 		effects = append(effects, fmt.Sprintf("brings back %s", found))
 	}
 	if risk := rename.RollbackRisk(st.Pools, p, target); risk != "" {
@@ -41,9 +43,25 @@ func RollbackCaveat(st *inventory.State, p *inventory.Pool, target *inventory.Ge
 	return " (which " + strings.Join(effects, ", and ") + ")"
 }
 
-// UndoCaveat is RollbackCaveat for a rollback that names no generation.
-func UndoCaveat(st *inventory.State, r *inventory.Rollout) string {
-	return RollbackCaveat(st, st.Pools.Get(r.Pool), LastGood(st, r))
+// UndoCommand returns the command that undoes a pool's last release, with its caveat. It names the source if the release came from there.
+func UndoCommand(st *inventory.State, p *inventory.Pool) string {
+	target := LastGood(st, CurrentRollout(st, p))
+	if source := st.Pools.Get(p.Template.Source()); source != nil && target != nil && LeavesSource(p, target) {
+		return UndoCommand(st, source)
+	}
+	return rollbackCommand(st, p, target, "")
+}
+
+// RollbackCommand returns the command that names a generation, with its caveat.
+func RollbackCommand(st *inventory.State, p *inventory.Pool, target *inventory.Generation) string {
+	return rollbackCommand(st, p, target, fmt.Sprint(" --to ", target.Number))
+}
+
+func rollbackCommand(st *inventory.State, p *inventory.Pool, target *inventory.Generation, flags string) string {
+	if UndoesOnlySecrets(p, target) {
+		flags += " --with-secrets"
+	}
+	return "`doproxy rollback " + p.Name + flags + "`" + RollbackCaveat(st, p, target)
 }
 
 // ReturnedText says what the rollback of a generation has brought back, as the end of a message. It is empty if nothing returned.

@@ -1,6 +1,7 @@
 package release
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -55,14 +56,26 @@ func (s start) writes() Writes {
 	if r.Stable == ended.Number {
 		stable = ended
 	}
-	s.chooseFirstState(r, stable)
+	forwarded, waking := forwardStable(s.st, s.next, stable)
+	s.chooseFirstState(r, cmp.Or(forwarded, stable))
 	if IsRolledOut(r) {
 		begun.Completed = s.now
 	}
 	if s.needsWatch(r) {
 		r = Reopen(r, s.now)
 	}
-	return Writes{Pool: s.next, Rollout: r, Generation: begun, Ended: ended, Expired: s.st.ExpiredGenerations(begun, ended, r.Stable)}
+
+	w := Writes{Pool: s.next, Rollout: r, Generation: begun, Ended: ended, Expired: s.st.ExpiredGenerations(begun, ended, r.Stable)}
+	switch {
+	case forwarded == nil, forwarded.Number != r.Stable: // the pool will not wake with it
+	case forwarded.Number == ended.Number:
+		w.Pool = waking
+		w.Ended = forwarded
+	default:
+		w.Pool = waking
+		w.Stable = forwarded
+	}
+	return w
 }
 
 func (s start) countServing() (n int) {

@@ -13,8 +13,10 @@ type Writes struct {
 	// Generation is that of the pool's latest rollout. If one begins, Ended is its predecessor, and Expired ones are deleted.
 	Generation, Ended *inventory.Generation
 	Expired           []*inventory.Generation
-	Staged            *inventory.StagedBackend
-	Events            []inventory.Event
+	// Stable is the stable generation with newer values of its secrets, unless that is Ended.
+	Stable *inventory.Generation
+	Staged *inventory.StagedBackend
+	Events []inventory.Event
 }
 
 // IsEmpty reports whether no record changes.
@@ -22,7 +24,8 @@ func (w Writes) IsEmpty() bool { return w.Pool == nil && w.Rollout == nil && w.G
 
 // Generations returns the generations to store.
 func (w Writes) Generations() []*inventory.Generation {
-	return slices.DeleteFunc([]*inventory.Generation{w.Generation, w.Ended}, func(g *inventory.Generation) bool { return g == nil })
+	all := []*inventory.Generation{w.Generation, w.Ended, w.Stable}
+	return slices.DeleteFunc(all, func(g *inventory.Generation) bool { return g == nil })
 }
 
 // AddTo adds the records to a transaction, each guarded by its revision.

@@ -7,11 +7,9 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/ui/view"
-	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -59,7 +57,7 @@ func getRollout(ctx context.Context, conn grpc.ClientConnInterface, pool string)
 // releaseTable lists the latest generations, with a button beside each one that the caller can roll back to. history is newest first.
 func (c cluster) releaseTable(pool string, history []*pb.GenerationTemplate) view.Table {
 	button := view.Column[*pb.GenerationTemplate]{Head: actionHead, Spare: true, Cell: func(g *pb.GenerationTemplate) view.Cell {
-		if !canRestore(history, slices.Index(history, g)) || !c.may("undo", pool) {
+		if !g.GetRollbackCandidate() || !c.may("undo", pool) {
 			return view.Cell{}
 		}
 		current := history[0].GetGeneration().GetNumber()
@@ -67,18 +65,6 @@ func (c cluster) releaseTable(pool string, history []*pb.GenerationTemplate) vie
 	}}
 	name := func(g *pb.GenerationTemplate) string { return g.GetGeneration().GetName() }
 	return view.NewTable(history[:min(len(history), maxReleases)], name, append(slices.Clone(view.GenerationColumns), button))
-}
-
-// canRestore reports whether a rollback to history[i] changes the pool, and is not known to break it. history is newest first.
-func canRestore(history []*pb.GenerationTemplate, i int) bool {
-	current, target := history[0].GetTemplate(), history[i].GetTemplate()
-	if proto.Equal(current, target) {
-		return false
-	}
-	wasReverted := history[i-1].GetGeneration().GetTrigger() == string(inventory.TriggerRevert)
-	hasFailed := history[i].GetGeneration().GetOutcome() == "failed"
-	followsSource := current.GetContainer().GetFrom() != "" && current.GetContainer().GetDigest() != target.GetContainer().GetDigest()
-	return !wasReverted && !hasFailed && !followsSource
 }
 
 // rollbackPath names the current generation too, so that a stale page cannot undo a later deploy.

@@ -456,9 +456,12 @@ type Rollout struct {
 	Wait *Wait `protobuf:"bytes,44,opt,name=wait,proto3" json:"wait,omitempty"`
 	// What the result of a complete rollout rests on. Unlike guard, it is also set for a worker, and
 	// for a pool whose guard is off.
-	Evidence      *Evidence `protobuf:"bytes,45,opt,name=evidence,proto3" json:"evidence,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Evidence *Evidence `protobuf:"bytes,45,opt,name=evidence,proto3" json:"evidence,omitempty"`
+	// Whether undo_generation is 0 only because the rollback would change nothing but secrets. It is
+	// then possible with UndoRolloutRequest.with_secrets, and undo_caveat describes that.
+	UndoNeedsSecrets bool `protobuf:"varint,46,opt,name=undo_needs_secrets,json=undoNeedsSecrets,proto3" json:"undo_needs_secrets,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Rollout) Reset() {
@@ -692,6 +695,13 @@ func (x *Rollout) GetEvidence() *Evidence {
 		return x.Evidence
 	}
 	return nil
+}
+
+func (x *Rollout) GetUndoNeedsSecrets() bool {
+	if x != nil {
+		return x.UndoNeedsSecrets
+	}
+	return false
 }
 
 // An ordinary wait of a change, which needs no action. Of several, it is the one that ends last.
@@ -1523,8 +1533,7 @@ const file_doproxy_v1_rollout_proto_rawDesc = "" +
 	"\bdroplets\x18\x01 \x01(\tB\x03\xe0A\x01R\bdroplets\x12:\n" +
 	"\bduration\x18\x02 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\bduration\x12&\n" +
 	"\fmin_requests\x18\x03 \x01(\x05B\x03\xe0A\x01R\vminRequests\x12:\n" +
-	"\bdeadline\x18\x04 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\bdeadline\"\xfb\n" +
-	"\n" +
+	"\bdeadline\x18\x04 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\bdeadline\"\xae\v\n" +
 	"\aRollout\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\bR\x04name\x12#\n" +
 	"\n" +
@@ -1562,7 +1571,8 @@ const file_doproxy_v1_rollout_proto_rawDesc = "" +
 	"\vundo_caveat\x18+ \x01(\tB\x03\xe0A\x03R\n" +
 	"undoCaveat\x12)\n" +
 	"\x04wait\x18, \x01(\v2\x10.doproxy.v1.WaitB\x03\xe0A\x03R\x04wait\x125\n" +
-	"\bevidence\x18- \x01(\v2\x14.doproxy.v1.EvidenceB\x03\xe0A\x03R\bevidence:=\xeaA:\n" +
+	"\bevidence\x18- \x01(\v2\x14.doproxy.v1.EvidenceB\x03\xe0A\x03R\bevidence\x121\n" +
+	"\x12undo_needs_secrets\x18. \x01(\bB\x03\xe0A\x03R\x10undoNeedsSecrets:=\xeaA:\n" +
 	"\x0fdoproxy/Rollout\x12\x14pools/{pool}/rollout*\brollouts2\arolloutB\f\n" +
 	"\n" +
 	"_operation\"~\n" +

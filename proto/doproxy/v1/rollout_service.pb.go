@@ -291,9 +291,12 @@ type GenerationTemplate struct {
 	// The template that its droplets were created from.
 	Template *Template `protobuf:"bytes,2,opt,name=template,proto3" json:"template,omitempty"`
 	// Template changes from the previous generation. Empty for the oldest stored generation.
-	Changes       []*FieldChange `protobuf:"bytes,3,rep,name=changes,proto3" json:"changes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Changes []*FieldChange `protobuf:"bytes,3,rep,name=changes,proto3" json:"changes,omitempty"`
+	// Whether to offer a rollback to this generation: it has served, is not known to fail, and differs
+	// from the current one in more than its secrets.
+	RollbackCandidate bool `protobuf:"varint,4,opt,name=rollback_candidate,json=rollbackCandidate,proto3" json:"rollback_candidate,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *GenerationTemplate) Reset() {
@@ -345,6 +348,13 @@ func (x *GenerationTemplate) GetChanges() []*FieldChange {
 		return x.Changes
 	}
 	return nil
+}
+
+func (x *GenerationTemplate) GetRollbackCandidate() bool {
+	if x != nil {
+		return x.RollbackCandidate
+	}
+	return false
 }
 
 type PauseRolloutRequest struct {
@@ -586,15 +596,18 @@ type UndoRolloutRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "pools/{pool}/rollout".
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// The generation to roll back to. Defaults to the last fully rolled out generation before the
-	// current one. Required after a previous undo.
+	// The generation to roll back to. Defaults to the last one before the current one that has served
+	// and is not known to fail. Required after a previous undo.
 	ToGeneration int64 `protobuf:"varint,2,opt,name=to_generation,json=toGeneration,proto3" json:"to_generation,omitempty"`
 	// If set, returns ABORTED unless it matches the rollout's current generation.
 	Generation int64 `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
 	// Optional idempotency key, valid for one hour. See ScalePoolRequest.request_id.
 	RequestId string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// Dry run: validate the request and return the result without changing anything.
-	ValidateOnly  bool `protobuf:"varint,5,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	ValidateOnly bool `protobuf:"varint,5,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	// Restore the generation's secrets too. By default, secrets keep their current values, and a
+	// rollback that would change nothing else returns FAILED_PRECONDITION.
+	WithSecrets   bool `protobuf:"varint,6,opt,name=with_secrets,json=withSecrets,proto3" json:"with_secrets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -664,6 +677,13 @@ func (x *UndoRolloutRequest) GetValidateOnly() bool {
 	return false
 }
 
+func (x *UndoRolloutRequest) GetWithSecrets() bool {
+	if x != nil {
+		return x.WithSecrets
+	}
+	return false
+}
+
 type UndoRolloutResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The initial state of the new rollout.
@@ -676,7 +696,7 @@ type UndoRolloutResponse struct {
 	Forecast *RolloutForecast `protobuf:"bytes,4,opt,name=forecast,proto3" json:"forecast,omitempty"`
 	// The operation to watch with WatchOperation. Empty for a dry run.
 	Operation string `protobuf:"bytes,5,opt,name=operation,proto3" json:"operation,omitempty"`
-	// The replaced secrets and removed access that the rollback brings back.
+	// The secrets and removed access that the rollback brings back, and whether its target has failed.
 	Warnings []*PoolWarning `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// Human-readable remarks that need no action.
 	Notes         []string `protobuf:"bytes,7,rep,name=notes,proto3" json:"notes,omitempty"`
@@ -924,13 +944,14 @@ const file_doproxy_v1_rollout_service_proto_rawDesc = "" +
 	"\fdoproxy/PoolR\x06parent\x12\x1d\n" +
 	"\asecrets\x18\x02 \x01(\bB\x03\xe0A\x01R\asecrets\"[\n" +
 	"\x17ListGenerationsResponse\x12@\n" +
-	"\vgenerations\x18\x01 \x03(\v2\x1e.doproxy.v1.GenerationTemplateR\vgenerations\"\xb1\x01\n" +
+	"\vgenerations\x18\x01 \x03(\v2\x1e.doproxy.v1.GenerationTemplateR\vgenerations\"\xe0\x01\n" +
 	"\x12GenerationTemplate\x126\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\v2\x16.doproxy.v1.GenerationR\n" +
 	"generation\x120\n" +
 	"\btemplate\x18\x02 \x01(\v2\x14.doproxy.v1.TemplateR\btemplate\x121\n" +
-	"\achanges\x18\x03 \x03(\v2\x17.doproxy.v1.FieldChangeR\achanges\"\xd2\x01\n" +
+	"\achanges\x18\x03 \x03(\v2\x17.doproxy.v1.FieldChangeR\achanges\x12-\n" +
+	"\x12rollback_candidate\x18\x04 \x01(\bR\x11rollbackCandidate\"\xd2\x01\n" +
 	"\x13PauseRolloutRequest\x12+\n" +
 	"\x04name\x18\x01 \x01(\tB\x17\xe0A\x02\xfaA\x11\n" +
 	"\x0fdoproxy/RolloutR\x04name\x12\x1b\n" +
@@ -959,7 +980,7 @@ const file_doproxy_v1_rollout_service_proto_rawDesc = "" +
 	"generation\x12\"\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tB\x03\xe0A\x01R\trequestId\x12(\n" +
-	"\rvalidate_only\x18\x04 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"\xde\x01\n" +
+	"\rvalidate_only\x18\x04 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"\x86\x02\n" +
 	"\x12UndoRolloutRequest\x12+\n" +
 	"\x04name\x18\x01 \x01(\tB\x17\xe0A\x02\xfaA\x11\n" +
 	"\x0fdoproxy/RolloutR\x04name\x12(\n" +
@@ -969,7 +990,8 @@ const file_doproxy_v1_rollout_service_proto_rawDesc = "" +
 	"generation\x12\"\n" +
 	"\n" +
 	"request_id\x18\x04 \x01(\tB\x03\xe0A\x01R\trequestId\x12(\n" +
-	"\rvalidate_only\x18\x05 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"\xca\x02\n" +
+	"\rvalidate_only\x18\x05 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12&\n" +
+	"\fwith_secrets\x18\x06 \x01(\bB\x03\xe0A\x01R\vwithSecrets\"\xca\x02\n" +
 	"\x13UndoRolloutResponse\x12-\n" +
 	"\arollout\x18\x01 \x01(\v2\x13.doproxy.v1.RolloutR\arollout\x12/\n" +
 	"\x13restored_generation\x18\x02 \x01(\x03R\x12restoredGeneration\x121\n" +

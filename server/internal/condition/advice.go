@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/condition"
-	"github.com/doproxy/doproxy/internal/model/problem"
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/serving"
@@ -72,7 +71,7 @@ func adviseBeyondLimit(st *inventory.State, p *inventory.Pool, c *inventory.Cond
 		return
 	}
 	if release.DidRollbackTargetBetter(st, r, failingShare(st, r, c)) {
-		c.Fix += ". If requests still fail then, roll back with " + problem.RollbackCommand(st, p)
+		c.Fix += ". If requests still fail then, roll back with " + release.UndoCommand(st, p)
 	}
 }
 

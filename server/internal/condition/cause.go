@@ -110,8 +110,9 @@ func adviseOnRelease(st *inventory.State, p *inventory.Pool, c *inventory.Condit
 	target := release.ReturnTarget(st, r)
 	if c.Type == inventory.EventPoolErrors && target != nil && failsRequests(st, r, now) {
 		c.Fix = release.ReturnAdvice(st, r)
-		c.Parameters = map[string]string{
-			condition.ParameterGeneration: fmt.Sprint(g.Number), condition.ParameterRollbackTo: fmt.Sprint(target.Number),
+		c.Parameters = map[string]string{condition.ParameterGeneration: fmt.Sprint(g.Number)}
+		if !release.UndoesOnlySecrets(p, target) { // no button brings back a replaced secret
+			c.Parameters[condition.ParameterRollbackTo] = fmt.Sprint(target.Number)
 		}
 	}
 }
@@ -119,8 +120,8 @@ func adviseOnRelease(st *inventory.State, p *inventory.Pool, c *inventory.Condit
 // adviseRollback returns the fix after a deploy. If a rollback brings back a credential, which may be revoked by now, or may reject the
 // site's name, it comes only after a look at the cause.
 func adviseRollback(st *inventory.State, p *inventory.Pool, inspect string) string {
-	rollback := "roll back with " + problem.RollbackCommand(st, p)
-	if release.UndoCaveat(st, release.CurrentRollout(st, p)) == "" {
+	rollback := "roll back with " + release.UndoCommand(st, p)
+	if release.RollbackCaveat(st, p, release.LastGood(st, release.CurrentRollout(st, p))) == "" {
 		return rollback
 	}
 	return inspect + ". Only if the change is at fault, " + rollback

@@ -12,7 +12,7 @@ import (
 	"github.com/doproxy/doproxy/server/internal/phrase"
 )
 
-// revertedSecrets returns a condition while a pool has secrets whose change an automatic rollback has undone.
+// revertedSecrets returns a condition while a pool has secrets whose unfinished rotation a rollback has undone.
 func revertedSecrets(p *inventory.Pool) []inventory.Condition {
 	if !release.CanShare(&p.Template) { // a linked pool's secrets are set in its source
 		return nil
@@ -22,7 +22,7 @@ func revertedSecrets(p *inventory.Pool) []inventory.Condition {
 		return nil
 	}
 	return []inventory.Condition{ofPool(condition.SecretsReverted, p.Name, time.Time{},
-		"an automatic rollback brought back an earlier version of "+nameSecrets(names),
+		"a rollback brought back an earlier version of "+nameSecrets(names),
 		"run `doproxy secret set "+p.Name+" "+strings.Join(names, " ")+"`, even to keep the current value, or `doproxy secret delete`")}
 }
 

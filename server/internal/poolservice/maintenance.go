@@ -112,7 +112,7 @@ func (s *Service) endMaintenance(st *inventory.State, p *inventory.Pool, caller 
 	d.Result = &pb.SetMaintenanceResponse{Pool: view.PoolSummary(st, &next), Changed: d.Event != nil, Notes: noteUnresponsive(st)}
 	if step.WatchesRequests {
 		d.Result.Notes = append(d.Result.Notes, fmt.Sprintf("no probe has tested generation %d, which was deployed during maintenance. "+
-			"If it fails, run `doproxy rollback %s`", release.CurrentRollout(st, p).Generation, p.Name))
+			"If it fails, run %s", release.CurrentRollout(st, p).Generation, release.UndoCommand(st, p)))
 	}
 	return d, nil
 }

@@ -85,6 +85,9 @@ func (r *Releaser) Resolve(ctx context.Context, st *inventory.State, p *inventor
 		res.warnOfRestore(st, p, w)
 		return res, nil
 	}
+	if err := r.returnHeldSecrets(ctx, st, p, w, &res); err != nil {
+		return res, err
+	}
 	err = r.recordSecrets(ctx, st, p, w, &res)
 	return res, err
 }
@@ -140,6 +143,7 @@ type Result struct {
 	after     string
 	withdrawn []inventory.Withdrawal
 	reverted  []string
+	held      map[string]string
 	volumes   *inventory.ImageVolumes // nil keeps the stored ones
 }
 
@@ -185,6 +189,7 @@ func (res *Result) warnOfUnverified(st *inventory.State, p *inventory.Pool, w *R
 func (res *Result) AddTo(next *inventory.Pool) {
 	next.Withdrawn = res.withdrawn
 	next.RevertedSecrets = res.reverted
+	next.HeldSecrets = res.held
 	next.ReplacedSecrets = nil
 	next.Volumes = cmp.Or(res.volumes, next.Volumes)
 	if res.after != "" {

@@ -1,6 +1,7 @@
 package releaser
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -9,6 +10,7 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/container"
 	"github.com/doproxy/doproxy/internal/keyring/secrets"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -78,6 +80,29 @@ func (w *Request) mergedSecrets(stored *inventory.Container) map[string]string {
 		return nil // as in a decoded record
 	}
 	return merged
+}
+
+// returnHeldSecrets gives a resolved request that begins a release the secrets that a rollback has left out. They stay held until they
+// are changed or deleted, because that release may fail too.
+func (r *Releaser) returnHeldSecrets(ctx context.Context, st *inventory.State, p *inventory.Pool, w *Request, res *Result) error {
+	t := &w.Spec.Template
+	if len(p.HeldSecrets) == 0 || w.ReplacesSecrets || !release.CanShare(t) {
+		return nil
+	}
+	res.held = maps.Clone(p.HeldSecrets)
+	maps.DeleteFunc(res.held, func(name, value string) bool {
+		_, isVariable := t.Container.Env[name]
+		return isVariable || slices.Contains(w.UnsetSecrets, name) || cmp.Or(t.Container.Secrets[name], value) != value
+	})
+	if len(res.held) == 0 || t.IsEquivalent(&p.Template) {
+		return nil
+	}
+
+	all := maps.Clone(res.held)
+	maps.Copy(all, t.Container.Secrets)
+	t.Container = new(*t.Container)
+	t.Container.Secrets = all
+	return r.checkSpec(ctx, st, w.Spec, w.Prefix)
 }
 
 // undecryptable converts a permanent error of Keeper.Decrypt to one that names the field. It returns other errors and nil unchanged.

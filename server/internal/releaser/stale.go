@@ -24,7 +24,7 @@ func (res *Result) warnOfUnfinishedSecrets(st *inventory.State, p *inventory.Poo
 		return
 	}
 	stable := release.Fallback(st, p)
-	if stable == nil || stable.Template.Container == nil {
+	if stable == nil || stable.Template.Container == nil || release.IsEmpty(st, p) { // without droplets, new values apply immediately
 		return
 	}
 	if next.Digest == stored.Digest {
@@ -97,7 +97,6 @@ func CheckReturn(st *inventory.State, next *inventory.Pool, changes []*pb.ApplyR
 		return nil
 	}
 	return api.Invalid(api.PoolName(next.Name)+".template.container", c.Image, fmt.Sprintf(
-		"is the release of generation %d, which failed or was rolled back: revert it in the file (the pool has %s), or return to it first "+
-			"with `doproxy rollback %s --to %[1]d`", history[i].Number, stored.Image, next.Name)+
-		release.RollbackCaveat(st, st.Pools.Get(next.Name), history[i]))
+		"is the release of generation %d, which failed or was rolled back: revert it in the file (the pool has %s), or return to it first with %s",
+		history[i].Number, stored.Image, release.RollbackCommand(st, st.Pools.Get(next.Name), history[i])))
 }

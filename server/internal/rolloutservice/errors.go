@@ -41,7 +41,7 @@ func rolloutPending(st *inventory.State, r *inventory.Rollout, current release.S
 		state, fix = "is in canary analysis", fmt.Sprintf("wait for the result, promote it with `doproxy rollout promote %s`", r.Pool)
 	}
 	if canUndo {
-		fix += fmt.Sprintf(", or roll back with `doproxy rollback %s`%s", r.Pool, release.UndoCaveat(st, r))
+		fix += ", or roll back with " + release.UndoCommand(st, st.Pools.Get(r.Pool))
 	}
 	return apierror.RolloutPrecondition(api.ReasonRolloutPending, r.Pool,
 		fmt.Sprintf("the rollout of generation %d in pool %s %s, which a restart would "+

@@ -21,11 +21,9 @@ import (
 	"github.com/doproxy/doproxy/server/internal/apierror"
 	"github.com/doproxy/doproxy/server/internal/forecast"
 	"github.com/doproxy/doproxy/server/internal/phrase"
-	"github.com/doproxy/doproxy/server/internal/releaser"
 	"github.com/doproxy/doproxy/server/internal/scope"
 	"github.com/doproxy/doproxy/server/internal/txn"
 	"github.com/doproxy/doproxy/server/internal/view"
-	"github.com/doproxy/doproxy/server/internal/warning"
 )
 
 // GetRollout implements pb.RolloutServiceServer.
@@ -78,7 +76,11 @@ func (s *Service) ListGenerations(ctx context.Context, req *pb.ListGenerationsRe
 	resp, r := &pb.ListGenerationsResponse{}, release.CurrentRollout(st, p)
 	droplets := countByGeneration(st.PoolDroplets(name), history, r)
 	for i, g := range history {
-		m := &pb.GenerationTemplate{Generation: api.GenerationToProto(g), Template: api.TemplateToProto(st.Meta, g.Template, req.GetSecrets())}
+		template := release.OriginalTemplate(g)
+		m := &pb.GenerationTemplate{
+			Generation: api.GenerationToProto(g), Template: api.TemplateToProto(st.Meta, template, req.GetSecrets()),
+			RollbackCandidate: release.IsWorthOffering(st, p, g),
+		}
 		if g.Number == r.Generation && release.StateOf(st, p) == release.Complete && g.Completed.IsZero() {
 			m.Generation.CompleteTime = api.Timestamp(r.Since) // stored only when the next generation begins
 		}
@@ -89,7 +91,7 @@ func (s *Service) ListGenerations(ctx context.Context, req *pb.ListGenerationsRe
 		m.Generation.Droplets = droplets[g.Number]
 		m.Generation.SameAs = cmp.Or(g.Restored, sameTemplate(history[i+1:], g))
 		if i+1 < len(history) {
-			m.Changes = api.TemplateChanges(st.Meta, history[i+1].Template, g.Template)
+			m.Changes = api.TemplateChanges(st.Meta, release.OriginalTemplate(history[i+1]), template)
 			if a := history[i+1].Analysis; g.Trigger == inventory.TriggerRevert && (a == nil || a.Verdict != inventory.VerdictFailed) {
 				m.Generation.RevertReason = history[i+1].Failure
 			}
@@ -261,57 +263,11 @@ func (s *Service) PromoteRollout(ctx context.Context, req *pb.PromoteRolloutRequ
 	})
 }
 
-// UndoRollout implements pb.RolloutServiceServer.
-func (s *Service) UndoRollout(ctx context.Context, req *pb.UndoRolloutRequest) (*pb.UndoRolloutResponse, error) {
-	target := "undo"
-	if req.GetToGeneration() != 0 {
-		target += fmt.Sprintf(" to=%d", req.GetToGeneration())
-	}
-	rejected := s.checkUndo(ctx, req)
-	return changeRollout(ctx, s, req, target, func(c *rolloutChange) (*pb.UndoRolloutResponse, error) {
-		if g := release.RollbackInProgress(c.st, c.pool, req.GetToGeneration()); g != nil {
-			c.await(g.Number)
-			return &pb.UndoRolloutResponse{RestoredGeneration: g.Restored, Rollout: s.Views.Rollout(c.st, c.pool, c.rollout, c.now)}, nil
-		}
-		restored, err := view.UndoTarget(c.st, c.pool, c.rollout, req.GetToGeneration())
-		if err != nil {
-			return nil, err
-		}
-		if release.LeavesSource(c.pool, restored) {
-			return nil, releaser.ErrLinked(c.pool)
-		}
-		intent, next, err := permittedUndo(ctx, c, restored)
-		if err != nil {
-			return nil, err
-		}
-		if err := rejected[restored.Number]; err != nil {
-			return nil, err
-		}
-		m := &pb.UndoRolloutResponse{RestoredGeneration: restored.Number, Changes: api.TemplateChanges(c.st.Meta, c.pool.Template, next.Template)}
-		m.Notes = warning.NoteKeptMaintenance(c.pool)
-		for _, other := range api.PoolChanges(c.st.Meta, c.pool, &next) {
-			if !strings.HasPrefix(other.GetField(), "template.") {
-				m.Changes = append(m.Changes, other)
-			}
-		}
-		if m.Rollout, m.Forecast, err = s.beginRollout(ctx, c, intent); err != nil {
-			return nil, err
-		}
-		m.Warnings = append(undoWarnings(c, intent), warning.ForRollbackOfRename(c.st, c.pool, restored)...)
-		c.event = &inventory.Event{Type: condition.RolloutUndone, Pool: next.Name, Message: fmt.Sprintf(
-			"generation %d rolls back to the template of generation %d, by request", m.Rollout.Generation, restored.Number)}
-		if !req.GetValidateOnly() {
-			m.Forecast = nil
-		}
-		return m, nil
-	})
-}
-
 // RestartRollout implements pb.RolloutServiceServer.
 func (s *Service) RestartRollout(ctx context.Context, req *pb.RestartRolloutRequest) (*pb.RestartRolloutResponse, error) {
 	return changeRollout(ctx, s, req, "restart", func(c *rolloutChange) (_ *pb.RestartRolloutResponse, err error) {
 		if r := c.rollout; release.AwaitsCanary(r) || c.state().NeedsOperator() {
-			return nil, rolloutPending(c.st, r, c.state(), view.UndoGeneration(c.st, c.pool, r) > 0)
+			return nil, rolloutPending(c.st, r, c.state(), view.DefaultUndoTarget(c.st, c.pool, r) != nil)
 		}
 		m := new(pb.RestartRolloutResponse)
 		if m.Rollout, m.Forecast, err = s.beginRollout(ctx, c, release.Intent{Kind: release.Restart, Pool: c.pool}); err != nil {
@@ -339,6 +295,7 @@ func (s *Service) beginRollout(ctx context.Context, c *rolloutChange, in release
 	m.NextGeneration = w.Rollout.Generation
 	m.UndoGeneration = 0
 	m.UndoCaveat = ""
+	m.UndoNeedsSecrets = false
 	if in.Kind == release.Restart && release.IsInProgress(w.Rollout) {
 		m.UndoGeneration = w.Rollout.Stable
 	}

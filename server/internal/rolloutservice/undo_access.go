@@ -3,6 +3,7 @@ package rolloutservice
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/withdrawn"
@@ -12,23 +13,20 @@ import (
 	"github.com/doproxy/doproxy/server/internal/releaser"
 )
 
-// permittedUndo returns the rollback to a generation that the caller may make, and the pool after it. An operator's rollback keeps the
-// tags and keys that an admin has added, if that leaves anything to roll back.
-func permittedUndo(ctx context.Context, c *rolloutChange, target *inventory.Generation) (release.Intent, inventory.Pool, error) {
-	in := release.Intent{Kind: release.Undo, Pool: c.pool, Target: target}
-	next := *c.pool
-	next.RestoreTemplate(target)
-	denial := checkAccess(ctx, c, in, &target.Template)
+// permittedUndo returns a rollback as the caller may make it. An operator's keeps the tags and keys that an admin has added, if that
+// leaves anything to roll back.
+func permittedUndo(ctx context.Context, c *rolloutChange, in release.Intent) (release.Intent, error) {
+	denial := checkAccess(ctx, c, in, &in.Target.Template)
 	if denial == nil {
-		return in, next, nil
+		return in, nil
 	}
 
 	in.KeepsAdditions = true
-	next.Template = release.WithAdditions(next.Template, &c.pool.Template)
+	next := release.RolledBackPool(c.st, in)
 	if next.Template.IsEquivalent(&c.pool.Template) {
-		return in, next, denial
+		return in, denial
 	}
-	return in, next, checkAccess(ctx, c, in, &next.Template)
+	return in, checkAccess(ctx, c, in, &next.Template)
 }
 
 // checkAccess rejects a rollback by which an operator would change who has access, in the pool or in one that is linked to it.
@@ -75,7 +73,7 @@ func abandonsTo(st *inventory.State, p *inventory.Pool) *inventory.Generation {
 	if g := st.Generation(p.Name, r.Generation); g != nil && release.HasKeptAdditions(st, g) {
 		return nil
 	}
-	return release.LastGood(st, r)
+	return release.Predecessor(st, r)
 }
 
 // adviseImageOnly says what to do instead of a rejected rollback.
@@ -96,6 +94,10 @@ func undoWarnings(c *rolloutChange, in release.Intent) []*pb.PoolWarning {
 	w := release.Begin(c.st, in, c.now)
 	found := release.Returning(c.st, c.pool, &w.Pool.Template)
 	all := releaser.ReturnWarnings("the rollback", found, withdrawn.ImageOnlyAdvice(c.pool, &w.Pool.Template))
+	undoesRotation := slices.ContainsFunc(found, func(x withdrawn.Credential) bool { return x.IsSecret() && x.IsReplaced })
+	if undoesRotation && !in.WithSecrets { // it had not finished, and the caller may not know
+		all[0].Disruptive = true
+	}
 
 	after := w.ApplyTo(c.st)
 	isOwn := func(x withdrawn.Credential) bool { return !x.IsEncrypted() }

@@ -28,8 +28,7 @@ func (s *Service) checkUndo(ctx context.Context, req *pb.UndoRolloutRequest) map
 	if err != nil || target.Template.IsEquivalent(&p.Template) {
 		return nil
 	}
-	next := *p
-	next.RestoreTemplate(target)
+	next := release.RolledBackPool(st, release.Intent{Kind: release.Undo, Pool: p, Target: target, WithSecrets: req.GetWithSecrets()})
 	next.ClearFailures()
 	missing, hashes := max(1, next.Desired), next.Template.Hashes()
 	for _, d := range append(st.PoolDroplets(name), st.PoolKept(name)...) {
@@ -40,7 +39,7 @@ func (s *Service) checkUndo(ctx context.Context, req *pb.UndoRolloutRequest) map
 	if missing <= 0 {
 		return nil
 	}
-	for _, c := range s.Forecaster.CheckTemplates(ctx, st, &next) {
+	for _, c := range s.Forecaster.CheckTemplates(ctx, st, next) {
 		// A temporary fault has no fix, and other variants take the place of a rejected one.
 		if c.Type == condition.TemplateUnusable && c.Fix != "" && !strings.Contains(c.Parameters[condition.ParameterField], "variants[") {
 			return map[int64]error{target.Number: apierror.RolloutPrecondition(api.ReasonNothingToUndo, name, fmt.Sprintf(

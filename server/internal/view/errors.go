@@ -15,7 +15,7 @@ import (
 )
 
 // nothingToUndo explains why a rollback has no target, and lists the generations to choose from.
-func nothingToUndo(p *inventory.Pool, history []*inventory.Generation, why string) error {
+func nothingToUndo(st *inventory.State, p *inventory.Pool, history []*inventory.Generation, why string) error {
 	message := fmt.Sprintf("there is nothing to undo in pool %s: %s", p.Name, why)
 	source := p.Template.Source()
 	if source != "" { // only changes of the pool's own settings are offered
@@ -25,14 +25,14 @@ func nothingToUndo(p *inventory.Pool, history []*inventory.Generation, why strin
 		})
 	}
 
-	hash := p.Template.Hash()
-	hasRollback := slices.ContainsFunc(history, func(g *inventory.Generation) bool {
-		return g.Trigger == inventory.TriggerUndo || g.Trigger == inventory.TriggerRevert
+	hasAlternative := slices.ContainsFunc(st.PoolGenerations(p.Name), func(g *inventory.Generation) bool {
+		return !g.Template.Equals(&p.Template) && !release.UndoesOnlySecrets(p, g)
 	})
-	if others := slices.DeleteFunc(history, func(g *inventory.Generation) bool { return g.Template.Hash() == hash }); len(others) > 0 {
+	others := slices.DeleteFunc(history, func(g *inventory.Generation) bool { return !release.IsWorthOffering(st, p, g) })
+	if len(others) > 0 {
 		message += fmt.Sprintf("; to roll back to another template, name its generation (doproxy rollback %[2]s --to N): %[1]s",
 			generationNumbers(others), p.Name)
-	} else if hasRollback && source == "" {
+	} else if hasAlternative && source == "" {
 		message += fmt.Sprintf("; use --to N to select a generation from `doproxy rollout history %s`", p.Name)
 	}
 	return apierror.RolloutPrecondition(api.ReasonNothingToUndo, p.Name, message)

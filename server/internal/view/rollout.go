@@ -3,7 +3,6 @@ package view
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -58,8 +57,8 @@ func (b *Builder) Rollout(st *inventory.State, p *inventory.Pool, r *inventory.R
 	m := api.RolloutToProto(r, st.Generation(p.Name, r.Generation))
 	m.State = string(release.StateWith(st, p, r))
 	hashes := b.hashes.of(p)
-	m.Desired, m.UndoGeneration = int32(p.Desired), UndoGeneration(st, p, r)
-	m.UndoCaveat = strings.TrimSpace(release.RollbackCaveat(st, p, st.Generation(p.Name, m.UndoGeneration)))
+	m.Desired = int32(p.Desired)
+	describeUndo(m, st, p, r)
 	for _, d := range st.PoolDroplets(p.Name) {
 		switch {
 		case d.Phase.Leaving():
