@@ -7,12 +7,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/doproxy/doproxy/cloud/dosim"
 	"github.com/doproxy/doproxy/internal/container/unit"
 )
 
 // secretsOnDroplets returns the distinct values of a secret in a pool's running containers.
 func (s site) secretsOnDroplets(pool, name string) []string {
+	time.Sleep(10 * time.Second) // replaced containers stop
 	values := map[string]bool{}
 	for _, d := range s.ExistingDroplets() {
 		if slices.Contains(d.Tags, "is-"+pool) && d.Container == "running" {
@@ -174,8 +174,10 @@ func TestRollbackOfUnfinishedRotationKeepsValueThatServes(t *testing.T) {
 
 func TestFailedRotationNamesFlagThatUndoesIt(t *testing.T) {
 	run(t, shop("min: 1"), func(s site) {
-		s.check(s.Cloud.SetBehaviour(s.Context(), dosim.Selector{UserData: "mistyped"}, crashes))
-		s.expect(4, s.setSecret("mistyped"), "`doproxy rollback shop --with-secrets`")
+		s.expect(0, s.setSecret("mistyped")+" --no-wait")
+		time.Sleep(5 * time.Second)
+		s.scriptDroplet("shop-1", crashes)
+		s.expect(4, "rollout status shop --follow", "`doproxy rollback shop --with-secrets`")
 		s.expect(0, "scale shop=2")
 		s.wantSecret("original")
 

@@ -135,11 +135,12 @@ func TestRollbackReturnsToReleaseThatWasNotAtFault(t *testing.T) {
 
 func TestRollbackNeverDefaultsToFailedRelease(t *testing.T) {
 	run(t, shop("min: 0"), func(s site) {
+		s.expect(0, "pool delete shop --yes")
 		s.script("shop", "v1", failsAll)
-		s.expect(4, "scale shop=1")
+		s.expect(4, s.applying(shop("min: 1")))
 		s.expect(0, "deploy shop shop:v2")
 
-		s.expect(4, "rollback shop", "no earlier release has worked", "--to N")
+		s.expect(4, "rollback shop", "generation 1 failed", "--to N")
 		s.expect(0, "rollback shop --to 1 --dry-run", "generation 1 failed")
 	})
 }

@@ -42,7 +42,8 @@ func TestAdviceNamesWorkingReleaseThatWasRolledBack(t *testing.T) {
 		time.Sleep(time.Minute)
 		s.try("deploy shop shop:v3")
 
-		s.expect(4, "rollback shop", "doproxy rollback shop --to 2")
+		s.expect(4, "rollback shop", "generation 3 failed", "--to N): 2;")
+		s.expect(4, "rollback shop --to 3", "doproxy rollback shop --to 2")
 	})
 }
 

@@ -133,7 +133,7 @@ func rolloutToUndo(st *inventory.State, r *inventory.Rollout) *inventory.Rollout
 func returnAdvice(st *inventory.State, r *inventory.Rollout) string {
 	p := st.Pools.Get(r.Pool)
 	previous := Predecessor(st, r)
-	target := LastGood(st, r)
+	target := cmp.Or(LastGood(st, r), lastAlternativeToSuggest(st, r))
 	if IsRollback(st, r) {
 		previous = st.Generation(r.Pool, r.Generation-1)
 		target = ReturnTarget(st, r)

@@ -42,8 +42,11 @@ func ReturnTarget(st *inventory.State, r *inventory.Rollout) *inventory.Generati
 	case !isAtFault(undone):
 		return undone
 	}
+	return lastAlternativeToSuggest(st, r)
+}
 
-	// An operator may also return to a release that was rolled back although it worked.
+// lastAlternativeToSuggest also accepts a release that an operator has rolled back although it worked. That is never a default.
+func lastAlternativeToSuggest(st *inventory.State, r *inventory.Rollout) *inventory.Generation {
 	return cmp.Or(lastAlternative(st, r, func(g *inventory.Generation) bool { return IsRejected(st, g) }),
 		lastAlternative(st, r, func(g *inventory.Generation) bool { return g.Failure != "" }))
 }
@@ -61,14 +64,20 @@ func KnownFailure(st *inventory.State, g *inventory.Generation) string {
 	return ""
 }
 
-// IsWorthOffering reports whether a list of releases should offer a rollback to one: it has served, is not known to fail, and differs
-// from the pool's in more than its secrets.
+// IsWorthOffering reports whether a list of releases should offer a rollback to one: it has served, its template has not failed
+// since, and it differs from the pool's in more than its secrets.
 func IsWorthOffering(st *inventory.State, p *inventory.Pool, g *inventory.Generation) bool {
 	switch {
-	case g.Completed.IsZero(), KnownFailure(st, g) != "", LeavesSource(p, g):
+	case g.Completed.IsZero(), LeavesSource(p, g):
+		return false
+	case g.Template.IsEquivalent(&p.Template), UndoesOnlySecrets(p, g):
 		return false
 	}
-	return !g.Template.IsEquivalent(&p.Template) && !UndoesOnlySecrets(p, g)
+
+	return !slices.ContainsFunc(st.PoolGenerations(p.Name), func(later *inventory.Generation) bool {
+		isSame := later.Number >= g.Number && later.Template.IsEquivalent(&g.Template)
+		return isSame && KnownFailure(st, later) != ""
+	})
 }
 
 // beforeRestarts returns the number of the generation that introduced a rollout's template. Only restarts have followed it.

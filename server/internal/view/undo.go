@@ -61,7 +61,7 @@ func whyNoTarget(st *inventory.State, r *inventory.Rollout, to int64) string {
 	case to != 0:
 		return fmt.Sprintf("generation %d is the current one", to)
 	case previous != nil:
-		return fmt.Sprintf("no earlier release has worked, and generation %d failed (%s)", previous.Number, release.KnownFailure(st, previous))
+		return fmt.Sprintf("generation %d failed (%s), and no earlier one is a safe default", previous.Number, release.KnownFailure(st, previous))
 	}
 	return "the last fully rolled out generation is no longer in the history"
 }
