@@ -104,6 +104,8 @@ const (
 	ReasonNoAutoscaler = "NO_AUTOSCALER"
 	// ReasonNoRollout says that no rollout of the pool is under way.
 	ReasonNoRollout = "NO_ROLLOUT"
+	// ReasonNotPromotable means that the latest deploy of the pool whose image is to be promoted does not serve, or has failed.
+	ReasonNotPromotable = "NOT_PROMOTABLE"
 	// ReasonRolloutNotPaused says that the pool's rollout is not paused.
 	ReasonRolloutNotPaused = "ROLLOUT_NOT_PAUSED"
 	// ReasonRolloutPending says that the pool's rollout is paused, or its canary is judged, and that comes before a restart.

@@ -176,7 +176,7 @@ func (c *Container) Violations() []Violation {
 		"has no effect without release_command: remove it")
 	all.check(len(c.HealthCommand) == 0 || c.HealthCommand[0] != "", "health_command[0]", "",
 		"is empty: set a list that begins with a program, such as [bin/check, --quick]")
-	all.check(c.Image != "" || c.From != "", "image", "", checkContainerImage(""))
+	all.check(c.Image != "" || c.From != "", "image", "", CheckContainerImage(""))
 	all.check(c.From == "" || len(c.ReleaseCommand) == 0, "release_command", "", "cannot be combined with from: move it to pool "+c.From)
 	all.checkSecrets(c)
 	if r := c.Registry; r != nil {
@@ -208,12 +208,24 @@ func (s *PoolSpec) normalizeContainer() {
 	c := *t.Container
 	t.Container, t.Size = &c, cmp.Or(t.Size, DefaultContainerSize)
 	c.Port, s.Backend.Port = cmp.Or(c.Port, s.Backend.Port), cmp.Or(s.Backend.Port, c.Port)
-	if r := c.Registry; r != nil && *r != (Registry{}) {
-		c.Registry = &Registry{registryHost(cmp.Or(r.Server, c.Reference().Host)), r.Username, strings.TrimRight(r.Password, "\r\n")}
-	}
+	c.Registry = c.NormalRegistry()
 }
 
-func checkContainerImage(s string) string {
+// NormalRegistry returns Registry in its stored form. Its Server stays empty while the image that it defaults to is unknown.
+func (c *Container) NormalRegistry() *Registry {
+	r := c.Registry
+	if r == nil || *r == (Registry{}) {
+		return r
+	}
+	server := cmp.Or(r.Server, c.Reference().Host)
+	if server != "" {
+		server = registryHost(server)
+	}
+	return &Registry{server, r.Username, strings.TrimRight(r.Password, "\r\n")}
+}
+
+// CheckContainerImage returns the fix for a malformed image name, or "".
+func CheckContainerImage(s string) string {
 	_, ok := ParseImage(s)
 	return unless(ok, "must be an image such as nginx:1.27 or registry.example.com/shop/web:v2, with a lowercase name and without https://")
 }

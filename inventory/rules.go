@@ -91,7 +91,7 @@ var Checks = schema.Checks{
 	"query_parameter": matches(parameterPattern,
 		"must have a name of 1 to 64 letters, digits and _.~:[]-, and a value of at most 256 characters on one line"),
 
-	"container_image": checkContainerImage,
+	"container_image": CheckContainerImage,
 	"memory":          checkMemory,
 	"signal":          checkSignal,
 	"digest":          matches(digestPattern, "must be sha256: and 64 hexadecimal digits, or omitted to resolve the image's tag"),

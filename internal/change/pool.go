@@ -17,6 +17,7 @@ type Request struct {
 	HasChanges bool `json:"has_changes,omitempty"` // the call changed any pool or setting
 	HasDesired bool `json:"has_desired,omitempty"` // it sets this pool's size
 	IsDeploy   bool `json:"deploy,omitempty"`      // it sets only the template
+	HasImage   bool `json:"has_image,omitempty"`   // it deploys an image together with the whole pool
 	IsRestore  bool `json:"restore,omitempty"`
 	SkipsGuard bool `json:"-"`
 	// AwaitsServingOnly means that the server waits for none of its own verdicts after the steps of ForPool.
@@ -45,7 +46,7 @@ func ForPool(r Request, res *pb.PoolChange, stored *pb.Pool) []Step {
 	r.IsOutsideTrial = (r.IsOutsideTrial || r.IsDeploy) && !ChangesStagedField(res)
 
 	steps := r.steps(stored)
-	if r.IsDeploy { // the source's rollout includes them, but an earlier call may have completed it
+	if r.IsDeploy || r.HasImage { // the source's rollout includes them, but an earlier call may have completed it
 		for _, linked := range res.GetLinkedPools() {
 			steps = append(steps, Step{Kind: Linked, Pool: api.ID(stored.GetName()), Subject: api.ID(linked), Generation: r.Generation})
 		}
@@ -85,7 +86,7 @@ func deferral(pool, text string) Step {
 // isUnrelated reports whether the call changed something, but not this pool's release. A deploy, or a file that changes nothing, may be
 // the retry of the very change that a pause holds.
 func (r Request) isUnrelated() bool {
-	if r.IsDeploy || !r.HasChanges {
+	if r.IsDeploy || r.HasImage || !r.HasChanges {
 		return false
 	}
 	return r.Generation == 0 && !r.IsCreated

@@ -106,6 +106,8 @@ type world struct {
 	read     func(string) ([]byte, error)
 	// exposures returns warnings about a file with secrets. It is nil on a node.
 	exposures func(path string) []string
+	// mayOmitImage means that the file goes to a cluster, which has a container's image or gets it with the request.
+	mayOmitImage bool
 	accounts
 }
 

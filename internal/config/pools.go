@@ -4,6 +4,7 @@ import (
 	"errors"
 	"maps"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/doproxy/doproxy/api"
@@ -47,7 +48,7 @@ func (r *resolver) pool(f *PoolFile, at func(field string) string) Pool {
 	for i := range p.Template.Variants {
 		r.plainUserData(at(index("template.variants", i)+".user_data"), &p.Template.Variants[i].UserData)
 	}
-	found := api.PoolViolations(&p.PoolSpec, func(field string) bool { return r.has(at(field)) })
+	found := r.poolViolations(&p.PoolSpec, at)
 	if f.Desired != nil {
 		p.Desired = *f.Desired
 		found = append(found, api.DesiredViolations(&p.PoolSpec, p.Desired)...)
@@ -72,6 +73,16 @@ func (r *resolver) pool(f *PoolFile, at func(field string) string) Pool {
 	p.HostnamePrefix = or(p.HostnamePrefix, p.Name)
 	r.warnUnused(&p.PoolSpec, at)
 	return p
+}
+
+// poolViolations returns the API's violations of a pool, except that of an image which the file may omit.
+func (r *resolver) poolViolations(p *inventory.PoolSpec, at func(field string) string) []inventory.Violation {
+	const image = "template.container.image"
+	found := api.PoolViolations(p, func(field string) bool { return r.has(at(field)) })
+	if !r.mayOmitImage || r.has(at(image)) {
+		return found
+	}
+	return slices.DeleteFunc(found, func(v inventory.Violation) bool { return v.Field == image })
 }
 
 var ruleTimeout = regexp.MustCompile(`^(.*\brules\[\d+\])\.timeout$`)

@@ -46,10 +46,12 @@ func (o *Objects) Locate(field string) string {
 	return fmt.Sprintf("%s:%d", s.document.file, s.document.line(join(s.key, api.FilePath(path))))
 }
 
-// ParseProto is ParseDocument in the form that the API takes.
+// ParseProto is ParseDocument in the form that the API takes. A container may omit its image.
 func ParseProto(file string, data []byte) (*Objects, error) {
+	w := workstation()
+	w.mayOmitImage = true
 	sources := Sources{}
-	d, err := parseWithSources(file, data, workstation(), sources)
+	d, err := parseWithSources(file, data, w, sources)
 	if err != nil {
 		return nil, err
 	}

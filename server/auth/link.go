@@ -1,6 +1,11 @@
 package auth
 
-import "github.com/doproxy/doproxy/inventory"
+import (
+	"fmt"
+
+	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/inventory"
+)
 
 // CheckLink returns an error if a pool's source changes, and the caller is no admin. A link shares secrets.
 func (i *Identity) CheckLink(before, after string) error {
@@ -16,6 +21,19 @@ func (i *Identity) CheckRelease(linked string) error {
 		return nil
 	}
 	return errNotGranted(i, "a release that other pools share", "use a token with --pool for each linked pool")
+}
+
+// CheckPromotion returns an error unless the caller may read the pool whose image it promotes. The error is the same if that pool does
+// not exist.
+func (i *Identity) CheckPromotion(source string) error {
+	if i.Covers(source) {
+		return nil
+	}
+	e := denied(i, api.ReasonPoolNotGranted,
+		fmt.Sprintf("%s may only access %s, and so cannot promote the image of %q", i.Name, poolList(i.Pools), source))
+	e.Metadata["fix"] = "use a token with --pool for both pools"
+	e.Claim = api.NothingChanged
+	return e
 }
 
 // CheckMaintenance returns an error unless the caller's role covers all pools that are linked with one whose maintenance it changes.

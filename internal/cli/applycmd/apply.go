@@ -20,6 +20,7 @@ type applyOptions struct {
 	// poolsOnly skips the wait for settings, which may need nodes that `doproxy setup` has yet to add.
 	poolsOnly bool
 	guard     guardOptions
+	images    []string // as POOL=IMAGE
 }
 
 func applyCommand(c *session.CLI) *cobra.Command {
@@ -33,6 +34,10 @@ FILE defaults to pools.yml in the current directory.
 The whole file is validated before anything changes, so pools can swap hosts and paths.
 Anything that is not in the file is left unchanged. The command waits until the pools
 and settings are in effect; Ctrl-C stops waiting but does not cancel the change.
+
+With --image, the file and a new image are one release, with one rollout and one migration.
+It counts as a deploy, so a later apply of the same file keeps that image. POOL=@OTHER
+promotes the image that pool OTHER runs, as "doproxy deploy POOL --from OTHER" does.
 
 The exit code is 0 only when the cluster serves what the file specifies, even if an
 earlier run made the change. The exceptions, which apply reports, are a rollout with a
@@ -48,12 +53,16 @@ caller's image, cuts a size override, or removes serving droplets with a lower m
 Routing changes (hosts, paths, routes, redirects, maintenance) reach all load balancers
 together. Any other backend change, such as a port or a health check, is tried on one load
 balancer for at least 30 s first, and is rolled back if it fails there.`,
-		Example: "  doproxy apply web.yml --dry-run\n  doproxy apply -f web.yml\n  doproxy apply -f - < pools.yml",
+		Example: "  doproxy apply web.yml --dry-run\n  doproxy apply -f web.yml\n  doproxy apply -f - < pools.yml\n" +
+			"  doproxy apply staging.yml --image staging=registry.example.com/shop/web:v2\n" +
+			"  doproxy apply production.yml --image production=@staging",
 	}
 	opts.flags(cmd)
 	cmd.Flags().BoolVar(&opts.ask, "ask", false, "show the plan as --dry-run does, ask for confirmation, then apply exactly that plan")
 	command.YesFlag(cmd, &opts.yes)
 	opts.guard.flags(cmd)
+	cmd.Flags().StringArrayVar(&opts.images, "image", nil,
+		"deploy an image with the file, as `POOL=IMAGE`, or as POOL=@OTHER for that of another pool (repeatable)")
 	cmd.Flags().BoolVar(&opts.atOnce, "at-once", false, "change the backend on all load balancers at the same time")
 	cmd.Flags().BoolVar(&opts.poolsOnly, "wait-pools-only", false, "do not wait for cluster settings")
 	_ = cmd.Flags().MarkHidden("wait-pools-only")
@@ -119,6 +128,9 @@ func newFileApply(s *session.Session, opts *applyOptions) (*fileApply, error) {
 		return nil, err
 	}
 
+	if err := addImages(f.reqs, opts.images); err != nil {
+		return nil, err
+	}
 	for _, req := range f.reqs {
 		req.AtOnce = opts.atOnce
 		req.SkipGuard = opts.guard.skip && req.GetPool() != nil

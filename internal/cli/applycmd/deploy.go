@@ -21,6 +21,7 @@ type deployOptions struct {
 	port                   uint16
 	username, passwordFile string
 	secretsFile            string
+	from                   string // the pool whose image is promoted
 	dryRun                 bool
 	wait                   func() bool
 	guard                  guardOptions
@@ -38,11 +39,18 @@ or an image without linux/amd64 is an error before any droplet is created.
 Deploying the same digest again changes nothing, and waits for its rollout. Ctrl-C stops
 waiting but does not cancel the rollout. To roll back, run "doproxy rollback POOL".
 
+With --from instead of IMAGE, it promotes the digest that another pool runs, but only if that
+pool's latest deploy serves and has not failed. No secret, setting or credential is copied.
+
 Credentials are stored for later droplets and deploys, so use a long-lived read-only token.`,
 		Example: "  doproxy deploy web registry.example.com/shop/web:v2\n" +
-			"  doproxy deploy web registry.example.com/shop/web:v2 --username ci --password-file -",
+			"  doproxy deploy web registry.example.com/shop/web:v2 --username ci --password-file -\n" +
+			"  doproxy deploy production --from staging",
+		Args: checkDeployArgs,
 	}
 	f := cmd.Flags()
+	f.StringVar(&opts.from, "from", "", "promote the image that this `POOL` runs, instead of IMAGE")
+	_ = cmd.RegisterFlagCompletionFunc("from", command.CompletePools(c, 0))
 	f.Uint16Var(&opts.port, "port", 0, "`PORT` that the application listens on (default: the pool's setting, or the port that IMAGE exposes)")
 	f.StringVar(&opts.username, "username", "", "`USER` at the image's registry (default: the stored credentials)")
 	f.StringVar(&opts.passwordFile, "password-file", "", "`FILE` with the registry password, or - for standard input")
@@ -55,14 +63,31 @@ Credentials are stored for later droplets and deploys, so use a long-lived read-
 		if f.Changed("port") && opts.port == 0 {
 			return clierr.Usagef("--port 0: must be 1 to 65535")
 		}
+		if f.Changed("from") {
+			return deploy(s, output.PoolID(args[0]), "", &opts)
+		}
 		return deploy(s, output.PoolID(args[0]), args[1], &opts)
 	})
 	return cmd
 }
 
+// checkDeployArgs requires either IMAGE or --from.
+func checkDeployArgs(cmd *cobra.Command, args []string) error {
+	from := cmd.Flags().Lookup("from")
+	switch {
+	case !from.Changed:
+		return cobra.ExactArgs(2)(cmd, args)
+	case from.Value.String() == "":
+		return clierr.ArgumentError("--from is empty: name a pool, such as staging")
+	case len(args) > 1:
+		return clierr.ArgumentError("IMAGE " + api.Quote(args[1]) + " and --from both name the image: omit one")
+	}
+	return cobra.ExactArgs(1)(cmd, args)
+}
+
 func deploy(s *session.Session, pool, image string, opts *deployOptions) error {
 	switch {
-	case image == "":
+	case image == "" && opts.from == "":
 		return clierr.Usagef("IMAGE is empty or not UTF-8: name one, such as registry.example.com/shop/web:v2")
 	case opts.passwordFile == "-" && opts.secretsFile == "-":
 		return clierr.Usagef("--password-file and --secrets-file cannot both read standard input")
@@ -86,6 +111,9 @@ func sendDeploy(s *session.Session, pool string, container *doproxyv1.Container,
 	req := &doproxyv1.ApplyRequest{Deploy: true, UnsetSecrets: unsetSecrets, SkipGuard: opts.guard.skip, Object: &doproxyv1.ApplyRequest_Pool{
 		Pool: &doproxyv1.Pool{Name: pool, Template: &doproxyv1.Template{Container: container}},
 	}}
+	if opts.from != "" {
+		req.ImageFrom = api.PoolName(output.PoolID(opts.from))
+	}
 	done, err := applyAll(s, []*doproxyv1.ApplyRequest{req}, opts.dryRun)
 	done.print(s, false)
 	if err != nil {

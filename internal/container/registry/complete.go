@@ -33,6 +33,8 @@ type Change struct {
 	Mode   Mode
 	Stored *inventory.Pool // nil for a new pool
 	Region string          // the default for a new pool
+	// FileImage is the image of a file that is applied together with a Deploy, or "".
+	FileImage string
 	// SiteNames are the HTTPS names that no other pool has.
 	SiteNames []string
 	// IsGuarded means that a rollout is rolled back if it fails.
@@ -133,9 +135,7 @@ func (ch Change) chooseImage(c, old *inventory.Container) {
 	c.Digest = ""
 	switch {
 	case ch.Mode == Deploy:
-		if c.AppliedImage = cmp.Or(old.AppliedImage, old.Image); c.AppliedImage == c.Image {
-			c.AppliedImage = ""
-		}
+		ch.keepFile(c, old)
 	case isUnchangedFile && !isChangedBack:
 		c.Image, c.Digest, c.AppliedImage = old.Image, old.Digest, old.AppliedImage
 		if c.Credentials() == nil && old.Credentials() != nil { // the file's are for its own image's registry
@@ -147,6 +147,22 @@ func (ch Change) chooseImage(c, old *inventory.Container) {
 		}
 	default:
 		c.AppliedImage = ""
+	}
+}
+
+// keepFile records the image of the pool's file in a deployed container. It keeps the stored credentials if those of the file are for
+// another registry.
+func (ch Change) keepFile(c, old *inventory.Container) {
+	c.AppliedImage = cmp.Or(ch.FileImage, old.AppliedImage, old.Image)
+	if c.AppliedImage == c.Image {
+		c.AppliedImage = ""
+	}
+
+	host := c.Reference().Host
+	isFor := func(r *inventory.Registry) bool { return r != nil && r.Server == host }
+	namesServer := c.Registry != nil && c.Registry.Server != ""
+	if namesServer && !isFor(c.Registry) && isFor(old.Registry) {
+		c.Registry = old.Registry
 	}
 }
 

@@ -1867,7 +1867,14 @@ type ApplyRequest struct {
 	// The safeguards that this object turns off on purpose, by their keys in a file, such as
 	// "backend.access" or "limits.cost_hourly". Equivalent to writing "access: []" in a file. It has
 	// no effect on a field that is not empty.
-	TurnedOff     []string `protobuf:"bytes,121,rep,name=turned_off,json=turnedOff,proto3" json:"turned_off,omitempty"`
+	TurnedOff []string `protobuf:"bytes,121,rep,name=turned_off,json=turnedOff,proto3" json:"turned_off,omitempty"`
+	// Deploy this image in the same release as the whole pool, in place of template.container.image.
+	// Its tag is always resolved. A later Apply of the same pool without this field keeps the image.
+	Image string `protobuf:"bytes,27,opt,name=image,proto3" json:"image,omitempty"`
+	// Like image, but promote the digest that another pool runs, such as "pools/staging". It also
+	// works with deploy. The caller needs access to both pools. Fails with NOT_PROMOTABLE unless that
+	// pool's latest deploy serves and has not failed.
+	ImageFrom     string `protobuf:"bytes,28,opt,name=image_from,json=imageFrom,proto3" json:"image_from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2025,13 +2032,28 @@ func (x *ApplyRequest) GetTurnedOff() []string {
 	return nil
 }
 
+func (x *ApplyRequest) GetImage() string {
+	if x != nil {
+		return x.Image
+	}
+	return ""
+}
+
+func (x *ApplyRequest) GetImageFrom() string {
+	if x != nil {
+		return x.ImageFrom
+	}
+	return ""
+}
+
 type isApplyRequest_Object interface {
 	isApplyRequest_Object()
 }
 
 type ApplyRequest_Pool struct {
 	// Output-only fields and etag are ignored. Unset fields reset to their defaults, except
-	// desired, which is kept. A stale etag gets a warning: use ApplyRequest.etag for a condition.
+	// desired and template.container.image, which are kept. A stale etag gets a warning: use
+	// ApplyRequest.etag for a condition.
 	Pool *Pool `protobuf:"bytes,1,opt,name=pool,proto3,oneof"`
 }
 
@@ -3753,7 +3775,7 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\x06filter\x18\x03 \x01(\v2\x17.doproxy.v1.EventFilterB\x03\xe0A\x01R\x06filter\"X\n" +
 	"\x13WatchEventsResponse\x12)\n" +
 	"\x06events\x18\x01 \x03(\v2\x11.doproxy.v1.EventR\x06events\x12\x16\n" +
-	"\x06missed\x18\x02 \x01(\x03R\x06missed\"\xc4\x05\n" +
+	"\x06missed\x18\x02 \x01(\x03R\x06missed\"\x83\x06\n" +
 	"\fApplyRequest\x12&\n" +
 	"\x04pool\x18\x01 \x01(\v2\x10.doproxy.v1.PoolH\x00R\x04pool\x122\n" +
 	"\bsettings\x18\x02 \x01(\v2\x14.doproxy.v1.SettingsH\x00R\bsettings\x12\x17\n" +
@@ -3776,7 +3798,10 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"allowEmpty\x120\n" +
 	"\x11remove_safeguards\x18x \x01(\bB\x03\xe0A\x01R\x10removeSafeguards\x12\"\n" +
 	"\n" +
-	"turned_off\x18y \x03(\tB\x03\xe0A\x01R\tturnedOffB\b\n" +
+	"turned_off\x18y \x03(\tB\x03\xe0A\x01R\tturnedOff\x12\x19\n" +
+	"\x05image\x18\x1b \x01(\tB\x03\xe0A\x01R\x05image\x12\"\n" +
+	"\n" +
+	"image_from\x18\x1c \x01(\tB\x03\xe0A\x01R\timageFromB\b\n" +
 	"\x06object\"\x83\x02\n" +
 	"\rApplyResponse\x12,\n" +
 	"\x04pool\x18\x01 \x01(\v2\x16.doproxy.v1.PoolChangeH\x00R\x04pool\x128\n" +

@@ -103,7 +103,7 @@ func (s *Service) validateApply(ctx context.Context, st *inventory.State, a appl
 	}
 	for i, next := range all.pools {
 		a.pools[i].After = releaser.MigratingPool(st, next, all.pools)
-		if err := releaser.CheckReturn(st, next, all.responses); err != nil && a.pools[i].IsFile {
+		if err := a.pools[i].CheckAmong(st, next, all.pools, all.responses); err != nil {
 			return all, nil, err
 		}
 	}
@@ -156,6 +156,7 @@ func receiveApply(stream grpc.BidiStreamingServer[pb.ApplyRequest, pb.ApplyRespo
 			a.pools, a.poolNames = append(a.pools, w), append(a.poolNames, w.Spec.Name)
 		case *pb.ApplyRequest_Settings:
 			v.CheckSettings(object.Settings, "settings.")
+			v.Check(!releaser.NamesImage(req), "image", req.GetImage()+req.GetImageFrom(), "applies only to a pool: remove it")
 			a.settings = req
 		default:
 			v.Check(false, "object", n, "is neither a pool nor settings")

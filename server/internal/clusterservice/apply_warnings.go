@@ -24,7 +24,7 @@ func (s *Service) warnOfFile(ctx context.Context, st *inventory.State, w *edit.P
 		return nil
 	}
 
-	if next.Template.Source() == "" {
+	if next.Template.Source() == "" && !w.IsFileWithImage() {
 		add(warning.ForAppliedImage(st, caller, w.Spec.Template.Container, before, next))
 		response.Notes = warning.NoteKeptImage(w.Spec.Template.Container, before, next)
 	}

@@ -37,15 +37,37 @@ func (r *applyRun) operationOf(st *inventory.State, d txn.Decision[applyPlan]) (
 	for _, w := range r.whole.pools {
 		asked[w.Spec.Name] = change.Request{
 			HasChanges: hasChanges, HasDesired: w.HasDesired(), IsDeploy: w.Deploy != nil, SkipsGuard: w.SkipsGuard,
-			IsRestore: w.IsRestore() || w.AwaitsServingOnly, AwaitsServingOnly: w.AwaitsServingOnly,
+			IsRestore: w.IsRestore() || w.AwaitsServingOnly, AwaitsServingOnly: w.AwaitsServingOnly, HasImage: w.IsFileWithImage(),
 		}
 	}
 
 	for _, pool := range r.whole.poolNames {
-		o.Steps = append(o.Steps, r.service.Views.PoolSteps(after, asked[pool], responses[pool].GetPool())...)
+		o.Steps = append(o.Steps, r.service.poolSteps(after, asked[pool], responses[pool].GetPool())...)
 	}
 	o.Steps = append(o.Steps, change.ForSettings(r.whole.settings.GetSettings(), api.SettingsToProto(after.Meta, after.Settings, false))...)
 	return o, nil
+}
+
+// poolSteps returns what a request for a pool waits for. A file with an image waits for all that the file does. Like a deploy, it also
+// fails if it repeats a release that is failing, unless that was started without the guard.
+func (s *Service) poolSteps(after *inventory.State, asked change.Request, res *pb.PoolChange) []change.Step {
+	p := after.Pools.Get(api.ID(res.GetPool().GetName()))
+	if !asked.HasImage || p == nil {
+		return s.Views.PoolSteps(after, asked, res)
+	}
+
+	asked.SkipsGuard = asked.SkipsGuard || release.CurrentRollout(after, p).SkipsGuard
+	steps := s.Views.PoolSteps(after, asked, res)
+	for i, step := range steps {
+		isOfLinkedPool := step.Kind == change.Verdict && step.Subject != p.Name
+		switch {
+		case step.Before != nil:
+			step.Before.IsAccepted = false
+		case isOfLinkedPool && !asked.SkipsGuard:
+			steps[i].Before = change.UnknownBaseline()
+		}
+	}
+	return steps
 }
 
 // requestedSections returns settings that have the sections which an update sets or clears.

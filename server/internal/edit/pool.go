@@ -208,13 +208,24 @@ func (e *Editor) PlanPool(ctx context.Context, st *inventory.State, asked *PoolR
 	if err != nil {
 		return nil, err
 	}
-	if isRepeated := w.Deploy != nil && writes.Generation == nil; isRepeated && w.SkipsGuard {
-		for _, linked := range release.Linked(st, p.Name) { // they may have failed after their source had completed
-			release.RetryUnguarded(st, linked, now).AddTo(tx, e.Store.Keys)
-		}
+	if writes.Generation == nil {
+		e.retryLinked(st, w, now, tx)
 	}
 	e.StageBackend(tx, st, writes.Pool, w.AtOnce || p.AwaitsSpec(), now)
 	return writes.Pool, nil
+}
+
+// retryLinked makes a repeated deploy without the guard retry the linked pools, which may have failed after their source had completed.
+func (e *Editor) retryLinked(st *inventory.State, w *PoolRequest, now time.Time, tx *inventory.Txn) {
+	isDeploy := w.Deploy != nil || w.IsFileWithImage()
+	if !isDeploy || !w.SkipsGuard {
+		return
+	}
+	for _, linked := range release.Linked(st, w.Spec.Name) {
+		if _, hasOwnRequest := w.RequestedHosts[linked.Name]; !hasOwnRequest {
+			release.RetryUnguarded(st, linked, now).AddTo(tx, e.Store.Keys)
+		}
+	}
 }
 
 func changedPool(st *inventory.State, p *inventory.Pool, w *PoolRequest) (*inventory.Pool, error) {

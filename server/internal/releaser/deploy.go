@@ -34,17 +34,27 @@ func FromApply(v *api.Violations, req *pb.ApplyRequest) Request {
 	w := Request{Prefix: req.GetPool().GetName() + ".", UnsetSecrets: req.GetUnsetSecrets(), SkipsGuard: req.GetSkipGuard()}
 	w.Spec = api.SpecFromProto(req.GetPool())
 
+	w.Image = req.GetImage()
+	w.ImageFrom = api.ID(req.GetImageFrom())
+	checkImageRequest(v, req, w.Prefix)
+
 	switch given := req.GetPool().GetTemplate().GetContainer(); {
 	case !req.GetDeploy():
-		v.CheckPool(req.GetPool(), w.Prefix)
+		v.CheckPool(poolToValidate(req), w.Prefix)
 		w.IsFile = !req.GetFromBackup()
+		if NamesImage(req) {
+			w.Kind = release.Deploy
+		}
 	case changesOnlySecrets(req): // they are validated with the stored ones
 		_, err := api.ParsePool("name", req.GetPool().GetName())
 		v.Check(err == nil, w.Prefix+"name", req.GetPool().GetName(), "must be pools/{pool}")
 		w.Kind = release.SetSecrets
 	default:
-		template := &pb.Template{Container: cmp.Or(given, new(pb.Container))}
-		v.CheckPool(&pb.Pool{Name: req.GetPool().GetName(), Max: 1, Template: template}, w.Prefix)
+		pool := &pb.Pool{Name: req.GetPool().GetName(), Max: 1, Template: &pb.Template{Container: cmp.Or(given, new(pb.Container))}}
+		if NamesImage(req) {
+			pool = withAnyImage(pool)
+		}
+		v.CheckPool(pool, w.Prefix)
 		w.Kind = release.Deploy
 	}
 
@@ -62,7 +72,7 @@ func FromApply(v *api.Violations, req *pb.ApplyRequest) Request {
 func changesOnlySecrets(req *pb.ApplyRequest) bool {
 	c := req.GetPool().GetTemplate().GetContainer()
 	changesImage := c.GetImage() != "" || c.GetPort() != 0 || c.GetRegistry() != nil
-	return !changesImage && len(c.GetSecrets())+len(req.GetUnsetSecrets()) > 0
+	return !changesImage && !NamesImage(req) && len(c.GetSecrets())+len(req.GetUnsetSecrets()) > 0
 }
 
 // image returns the image that the request names, or "".
@@ -101,6 +111,7 @@ func (w *Request) expandDeploy(st *inventory.State, p *inventory.Pool) error {
 		c.Port, c.PortDetected = given.Port, false
 	}
 	c.Image, c.Registry, w.Spec.Backend.Port = given.Image, given.Registry, c.Port
+	c.Registry = c.NormalRegistry()
 	var v api.Violations
 	v.CheckPool(api.SpecToProto(w.Spec), w.Prefix)
 	return v.Err()

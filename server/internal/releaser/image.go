@@ -31,7 +31,7 @@ type lookupKey struct {
 // imageMode returns how the request treats the pool's image.
 func (w *Request) imageMode() registry.Mode {
 	switch {
-	case w.Deploy != nil && w.Deploy.Image != "":
+	case w.Deploy != nil && w.Deploy.Image != "", w.IsFileWithImage():
 		return registry.Deploy
 	case w.Deploy != nil:
 		return registry.Update
@@ -51,12 +51,13 @@ func (r *Releaser) completeContainer(ctx context.Context, st *inventory.State, p
 	}
 	w.Spec, err = registry.Change{
 		Mode: w.imageMode(), Stored: p, Source: source, Region: commonRegion(st), SiteNames: w.siteNames(st),
-		IsGuarded: w.isGuarded(),
+		IsGuarded: w.isGuarded(), FileImage: w.fileImage,
 		Decrypt: func(text string) (string, error) {
 			plain, err := r.Secrets.Decrypt(ctx, st, w.Spec.Name, secrets.RegistryPassword, text)
 			return plain, undecryptable(w.Prefix, secrets.RegistryPassword, err)
 		},
 		Lookup: func(c *inventory.Container) (registry.Image, error) {
+			c.Digest = cmp.Or(w.promotedDigest, c.Digest) // the tag may have moved
 			key := lookupKey{c.PinnedImage(), *c.Registry}
 			if w.Lookups[key] == nil {
 				w.Lookups[key] = sync.OnceValues(func() (registry.Image, error) { return registry.Lookup(ctx, r.Registry, c) })

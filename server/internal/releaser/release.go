@@ -40,8 +40,10 @@ type Request struct {
 	Prefix  string // precedes field names in errors
 	Lookups Lookups
 	// IsFile means that Spec may be older than the pool's last deploy.
-	IsFile     bool
-	SkipsGuard bool
+	IsFile bool
+	// Image is deployed in place of the file's. ImageFrom names a pool that supplies it instead, for a file or a Deploy.
+	Image, ImageFrom string
+	SkipsGuard       bool
 	// UnsetSecrets are removed from the container. With ReplacesSecrets, so are all that Spec omits.
 	UnsetSecrets    []string
 	ReplacesSecrets bool
@@ -54,7 +56,12 @@ type Request struct {
 	After string
 
 	volumes *inventory.ImageVolumes // of the image, if Resolve has looked it up
+	// promotedDigest is the one that ImageFrom runs, and fileImage what Image has replaced in Spec. Resolve sets them.
+	promotedDigest, fileImage string
 }
+
+// IsFileWithImage reports whether the request is both a file and a deploy.
+func (w *Request) IsFileWithImage() bool { return w.IsFile && w.Kind == release.Deploy }
 
 // IsRestore reports whether the pool comes from a backup.
 func (w *Request) IsRestore() bool { return w.Kind == release.Restore }
@@ -64,6 +71,9 @@ func (w *Request) IsRestore() bool { return w.Kind == release.Restore }
 func (r *Releaser) Resolve(ctx context.Context, st *inventory.State, p *inventory.Pool, w *Request, tx *inventory.Txn) (
 	res Result, err error,
 ) {
+	if err := w.takeImage(ctx, st); err != nil {
+		return res, err
+	}
 	if p == nil {
 		return r.resolveSpec(ctx, st, nil, w, tx)
 	}
@@ -127,6 +137,9 @@ func (r *Releaser) complete(ctx context.Context, st *inventory.State, p *invento
 			return err
 		}
 	}
+	if err := w.keepOmittedImage(p); err != nil {
+		return err
+	}
 	if err := r.completeContainer(ctx, st, p, w, nil); err != nil {
 		return err
 	}
@@ -176,7 +189,7 @@ func (res *Result) warnOfUnverified(st *inventory.State, p *inventory.Pool, w *R
 	}
 
 	// A file is applied for many reasons, so it gets the warning only while requests fail.
-	if w.Deploy != nil || verdict.ReportOf(st, p.Name).IsBad(verdict.Health) {
+	if w.Deploy != nil || w.IsFileWithImage() || verdict.ReportOf(st, p.Name).IsBad(verdict.Health) {
 		res.Warnings = append(res.Warnings, &pb.PoolWarning{Field: "template", Message: "the release is unverified: " + guard.Message})
 	}
 }

@@ -71,9 +71,9 @@ func withoutFailedImage(st *inventory.State, p *inventory.Pool, askedImage strin
 // repairField matches the fields whose change may be an attempt to make a release work.
 var repairField = regexp.MustCompile(`^(template\.|rollout\.|policy\.|backend\.(port|health_|protocol|request_headers))`)
 
-// CheckReturn rejects an apply that brings back a rejected release of a pool, unless it is a retry: no other image was deployed since,
+// checkReturn rejects an apply that brings back a rejected release of a pool, unless it is a retry: no other image was deployed since,
 // and it changes nothing unrelated. changes are those of the whole apply.
-func CheckReturn(st *inventory.State, next *inventory.Pool, changes []*pb.ApplyResponse) error {
+func checkReturn(st *inventory.State, next *inventory.Pool, changes []*pb.ApplyResponse) error {
 	stored, c := containerOf(st.Pools.Get(next.Name)), containerOf(next)
 	if !release.CanShare(&next.Template) || release.Same(stored, c) {
 		return nil

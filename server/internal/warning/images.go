@@ -36,6 +36,9 @@ func NoteKeptImage(requested *inventory.Container, before, next *inventory.Pool)
 	if before == nil || c == nil || requested.Image == c.Image {
 		return nil
 	}
+	if requested.Image == "" {
+		return []string{fmt.Sprintf("keeping %s, because the file names no image", c.Image)}
+	}
 	return []string{fmt.Sprintf("keeping %s, which was deployed after the file's image", c.Image)}
 }
 
