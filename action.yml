@@ -1,12 +1,14 @@
 name: Deploy with doproxy
-description: Install doproxy, deploy an image or apply a file, and wait until the cluster serves it.
+description: Install doproxy, deploy an image, a file or both, and wait until the cluster serves it.
 inputs:
   pool:
     description: Pool to deploy the image to.
   image:
     description: Container image to deploy.
+  from-pool:
+    description: Pool whose image to promote, instead of image.
   file:
-    description: Pool file to apply, instead of pool and image.
+    description: Pool file to apply. With pool, the file and the image are one release.
   install-only:
     description: Set to true to install doproxy without deploying.
     default: "false"
@@ -29,6 +31,7 @@ runs:
         ACTION_REPOSITORY: ${{ github.action_repository }}
         INPUT_POOL: ${{ inputs.pool }}
         INPUT_IMAGE: ${{ inputs.image }}
+        INPUT_FROM_POOL: ${{ inputs.from-pool }}
         INPUT_FILE: ${{ inputs.file }}
         INPUT_INSTALL_ONLY: ${{ inputs.install-only }}
         INPUT_TIMEOUT: ${{ inputs.timeout }}

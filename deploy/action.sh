@@ -8,11 +8,15 @@ fail() {
 }
 
 # An unset variable gives an empty input, so empty inputs alone must not pass for a successful deploy.
-case ${INPUT_POOL:+pool},${INPUT_IMAGE:+image},${INPUT_FILE:+file},$INPUT_INSTALL_ONLY in
+case ${INPUT_POOL:+pool},${INPUT_IMAGE:+image}${INPUT_FROM_POOL:+from},${INPUT_FILE:+file},$INPUT_INSTALL_ONLY in
   pool,image,,false) set -- deploy --timeout "$INPUT_TIMEOUT" -- "$INPUT_POOL" "$INPUT_IMAGE" ;;
+  pool,from,,false) set -- deploy --timeout "$INPUT_TIMEOUT" --from "$INPUT_FROM_POOL" -- "$INPUT_POOL" ;;
+  pool,image,file,false) set -- apply --timeout "$INPUT_TIMEOUT" --yes -f "$INPUT_FILE" --image "$INPUT_POOL=$INPUT_IMAGE" ;;
+  pool,from,file,false) set -- apply --timeout "$INPUT_TIMEOUT" --yes -f "$INPUT_FILE" --image "$INPUT_POOL=@$INPUT_FROM_POOL" ;;
   ,,file,false) set -- apply --timeout "$INPUT_TIMEOUT" --yes -f "$INPUT_FILE" ;;
   ,,,true) set -- version --client ;;
-  *) fail "set both pool and image, only file, or only install-only: true (pool is '$INPUT_POOL', image is '$INPUT_IMAGE', file is '$INPUT_FILE', install-only is '$INPUT_INSTALL_ONLY')" ;;
+  *) fail "set both pool and image (or from-pool) with or without file, only file, or only install-only: true (pool is '$INPUT_POOL'," \
+    "image is '$INPUT_IMAGE', from-pool is '$INPUT_FROM_POOL', file is '$INPUT_FILE', install-only is '$INPUT_INSTALL_ONLY')" ;;
 esac
 
 if [ -z "$INPUT_FROM" ]; then

@@ -61,6 +61,8 @@ func TestAction(t *testing.T) {
 	c := start(t, "--nodes", "1", "--desired", "1")
 	c.editWeb("rollout: {min_healthy_time: 1s}", "")
 	file := (&laptop{t: t, home: t.TempDir()}).write("my pools.yml", c.ok(0, "pools", "get", "web", "-o", "yaml"))
+	newPool := (&laptop{t: t, home: t.TempDir()}).write("app.yml",
+		"{name: app, min: 0, backend: {hosts: [app.test]}, template: {region: nyc3, container: {}}}")
 	type with = map[string]string
 	for _, job := range []struct {
 		ref    string
@@ -75,6 +77,10 @@ func TestAction(t *testing.T) {
 		{"main", with{"version": "v1.2.0", "install-only": "true"}, 0, "client: "},
 		{"main", with{"from": github.URL + release, "file": file}, 0, "web"},
 		{"v1.2.0", with{"pool": "absent", "image": c.Registry + "/app:v2"}, 3, "absent"},
+		{"v1.2.0", with{"pool": "web", "image": "app:v2", "from-pool": "staging"}, 2, "set both pool and image"},
+		{"v1.2.0", with{"pool": "web", "from-pool": "absent"}, 3, "absent"},
+		{"v1.2.0", with{"pool": "app", "from-pool": "absent", "file": newPool}, 3, "absent"},
+		{"v1.2.0", with{"pool": "app", "image": c.Registry + "/app:v1", "file": newPool}, 0, "app:v1"},
 		{"v1.2.0", with{"pool": "web", "image": c.Registry + "/app:v2"}, 0, "app:v2"},
 	} {
 		if r := c.runAction(t, github.URL, job.ref, job.with); r.code != job.code || !strings.Contains(r.stdout+r.stderr, job.output) {
