@@ -71,6 +71,8 @@ func (p pipeline) runWorkflow(t *testing.T, sha string) {
 }
 
 // TestDocumentedWorkflow ships a commit that adds a migration, a check and a variable. The previous image fails the first two.
+//
+//test:schedule idle
 func TestDocumentedWorkflow(t *testing.T) {
 	t.Parallel()
 	for store, args := range map[string][]string{"raft": nil, "etcd": {"--etcd-members", "1"}} {

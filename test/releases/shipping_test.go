@@ -13,7 +13,7 @@ import (
 
 // stage returns a web pool of one droplet with the keys of its container.
 func stage(name, container string) string {
-	return fmt.Sprintf("- {name: %s, min: 1, backend: {hosts: [%[1]s.test]}, template: {tags: [is-%[1]s], container: {%s}}}\n", name, container)
+	return fmt.Sprintf("- {name: %s, min: 1, backend: {hosts: [%[1]s.test], health_path: /health}, template: {tags: [is-%[1]s], container: {%s}}}\n", name, container)
 }
 
 func (s site) containerOf(pool string) *inventory.Container {
@@ -89,11 +89,10 @@ func TestRepeatedFileAndImageStayFailed(t *testing.T) {
 	t.Run("release", func(t *testing.T) {
 		run(t, shop("min: 1"), func(s site) {
 			defer s.startRequests("shop")()
-			s.expect(0, "deploy shop shop:v2")
-			s.script("shop", "v2", failsAll)
-			time.Sleep(5 * time.Minute)
+			s.script("shop", "v1", failsAll)
+			time.Sleep(2 * time.Minute)
 			s.expect(0, s.applying(shop("min: 1")), "already failing")
-			s.expect(4, s.applying(shop("min: 1"))+" --image shop=shop:v2", "failing")
+			s.expect(4, s.applying(shop("min: 1"))+" --image shop=shop:v1", "failing")
 		})
 	})
 	t.Run("check", func(t *testing.T) {
@@ -108,13 +107,13 @@ func TestRepeatedFileAndImageStayFailed(t *testing.T) {
 func TestFileWithoutAnImageLine(t *testing.T) {
 	run(t, shop("min: 0"), func(s site) {
 		s.Registry.SetPassword("registry.test", "a-password")
-		apply := s.applying(stage("web", "registry: {username: ci, password: a-password}"))
+		apply := s.applying(stage("blog", "registry: {username: ci, password: a-password}"))
 
-		s.expect(2, apply, "template.container.image", "--image web=IMAGE")
-		s.expect(0, apply+" --image web=registry.test/web:v1")
-		s.expect(0, apply, "keeping registry.test/web:v1")
-		s.expect(0, s.applying(stage("web", ""))+" --image web=registry.test/web:v1")
-		s.wantRelease("web", "registry.test/web:v1", 1)
+		s.expect(2, apply, "template.container.image", "--image blog=IMAGE")
+		s.expect(0, apply+" --image blog=registry.test/blog:v1")
+		s.expect(0, apply, "keeping registry.test/blog:v1")
+		s.expect(0, s.applying(stage("blog", ""))+" --image blog=registry.test/blog:v1")
+		s.wantRelease("blog", "registry.test/blog:v1", 1)
 	})
 }
 
@@ -146,7 +145,6 @@ func TestInvalidImageRequestsChangeNothing(t *testing.T) {
 			apply + "shop=@plain":                       {"has no container image"},
 			apply + "shop=@jobs":                        {"is a linked pool"},
 			"deploy shop shop:v2 --from plain":          {"omit one"},
-			"deploy shop --from=":                       {"--from"},
 		} {
 			s.expect(2, command, parts...)
 		}
@@ -201,8 +199,8 @@ func TestOnlyADeployThatServesIsPromoted(t *testing.T) {
 	command := func(line string) func(site) { return func(s site) { s.expect(0, line) } }
 	breakLater := func(s site) {
 		s.t.Cleanup(s.startRequests("staging"))
-		s.script("staging", "v2", failsAll)
-		time.Sleep(5 * time.Minute)
+		s.script("staging", "v0", failsAll)
+		time.Sleep(2 * time.Minute)
 	}
 
 	for name, tc := range map[string]struct {
@@ -214,8 +212,8 @@ func TestOnlyADeployThatServesIsPromoted(t *testing.T) {
 		"rollback, then secret": {[]func(site){deploy(works, 0), command("rollback staging"), setSecret}, "was rolled back"},
 		"migration":             {[]func(site){deploy(failsMigration, 4)}, "has failed"},
 		"failure, then secret":  {[]func(site){deploy(failsMigration, 4), setSecret}, "was rolled back"},
-		"failing":               {[]func(site){deploy(works, 0), breakLater}, "is failing"},
-		"at zero":               {[]func(site){command("scale staging=0 --yes")}, "has no droplets"},
+		"failing":               {[]func(site){breakLater}, "is failing"},
+		"at zero":               {[]func(site){command("scale staging=0")}, "has no droplets"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			staging := strings.Replace(stage("staging", "image: 'shop:v0', release_command: [migrate]"), "min: 1", "min: 0, desired: 1", 1)

@@ -73,12 +73,9 @@ Credentials are stored for later droplets and deploys, so use a long-lived read-
 
 // checkDeployArgs requires either IMAGE or --from.
 func checkDeployArgs(cmd *cobra.Command, args []string) error {
-	from := cmd.Flags().Lookup("from")
 	switch {
-	case !from.Changed:
+	case !cmd.Flags().Changed("from"):
 		return cobra.ExactArgs(2)(cmd, args)
-	case from.Value.String() == "":
-		return clierr.ArgumentError("--from is empty: name a pool, such as staging")
 	case len(args) > 1:
 		return clierr.ArgumentError("IMAGE " + api.Quote(args[1]) + " and --from both name the image: omit one")
 	}

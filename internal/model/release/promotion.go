@@ -2,6 +2,7 @@ package release
 
 import (
 	"slices"
+	"time"
 
 	"github.com/doproxy/doproxy/internal/model/running"
 	"github.com/doproxy/doproxy/inventory"
@@ -52,6 +53,12 @@ func PromotionObstacle(st *inventory.State, p *inventory.Pool) Obstacle {
 		return SourceDiverged
 	}
 	return ""
+}
+
+// MayCountReplacedDroplets reports whether the failed requests that the nodes report for a pool may be those of droplets which its latest
+// release has just replaced.
+func MayCountReplacedDroplets(st *inventory.State, p *inventory.Pool, now time.Time) bool {
+	return start{st: st, last: CurrentRollout(st, p), now: now}.mayCountReplacedDroplets()
 }
 
 // hasFailedRelease reports whether a pool's latest release has stopped with a failure, completed failing, or fails a declared check.

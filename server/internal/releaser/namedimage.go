@@ -22,9 +22,11 @@ func checkImageRequest(v *api.Violations, req *pb.ApplyRequest, prefix string) {
 	if !NamesImage(req) {
 		return
 	}
-	field, value := prefix+"image", req.GetImage()
+	field := prefix + "image"
+	value := req.GetImage()
 	if req.GetImageFrom() != "" {
-		field, value = prefix+"image_from", req.GetImageFrom()
+		field = prefix + "image_from"
+		value = req.GetImageFrom()
 	}
 	fix := cmp.Or(misplacedImage(req), malformedImage(req))
 	v.Check(fix == "", field, value, fix)

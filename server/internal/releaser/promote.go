@@ -36,10 +36,20 @@ func (w *Request) promotedContainer(ctx context.Context, st *inventory.State) (*
 	if obstacle := release.PromotionObstacle(st, source); obstacle != "" {
 		return nil, notPromotable(source, obstacle)
 	}
-	if view.KnownFailure(st, source, change.Baseline{}, time.Now()) != nil {
+	if isFailingNow(st, source, time.Now()) {
 		return nil, notPromotable(source, release.SourceFails)
 	}
 	return source.Template.Container, nil
+}
+
+// isFailingNow reports whether a pool fails its health checks or its requests. The errors that a release has just fixed do not count,
+// because a pipeline promotes that fix immediately.
+func isFailingNow(st *inventory.State, p *inventory.Pool, now time.Time) bool {
+	evidence := view.KnownFailure(st, p, change.Baseline{}, now)
+	if evidence.GetBasis() == string(inventory.BasisClients) {
+		return !release.MayCountReplacedDroplets(st, p, now)
+	}
+	return evidence != nil
 }
 
 func notPromotable(source *inventory.Pool, obstacle release.Obstacle) error {
