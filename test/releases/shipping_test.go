@@ -44,7 +44,7 @@ func TestFileAndImageAreOneRelease(t *testing.T) {
 	run(t, stage("shop", "image: 'shop:v1'")+jobs("min: 1"), func(s site) {
 		s.script("shop", "v1", failsMigration)
 		ci := s.as("--name ci --role operator --pool shop --pool jobs --allow-apply")
-		apply := s.applying(stage("shop", "image: 'shop:v1', release_command: [migrate], env: {A: b}")+jobs("min: 1")) + ci
+		apply := s.applying(stage("shop", "image: 'shop:edited', release_command: [migrate], env: {A: b}")+jobs("min: 1")) + ci
 
 		s.expect(0, apply+" --image shop=shop:v2 --dry-run -o json", `"shop:v2"`)
 		s.wantRelease("shop", "shop:v1", 1)

@@ -186,6 +186,13 @@ func (e *Editor) PlanPool(ctx context.Context, st *inventory.State, asked *PoolR
 		}
 		return e.newPool(ctx, st, w, tx)
 	}
+	return e.updatePool(ctx, st, p, w, tx)
+}
+
+// updatePool is PlanPool for a resolved request whose pool p exists.
+func (e *Editor) updatePool(ctx context.Context, st *inventory.State, p *inventory.Pool, w *PoolRequest, tx *inventory.Txn) (
+	*inventory.Pool, error,
+) {
 	next, err := changedPool(st, p, w)
 	if err != nil {
 		return nil, err
