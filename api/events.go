@@ -40,7 +40,7 @@ func ConditionToProto(c inventory.Condition) *pb.Condition {
 		Fix:          secret.Hide(c.Fix),
 		Parameters:   secret.HideAll(c.Parameters),
 		StartTime:    Timestamp(c.Since),
-		Severity:     pb.Severity(condition.SeverityOf(c.Type)),
+		Severity:     pb.Severity(condition.CappedSeverity(c)),
 		HeldDroplets: DropletNames(c.Pool, c.Names),
 	}
 }

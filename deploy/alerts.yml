@@ -6,6 +6,7 @@
 #       authorization: {credentials_file: /etc/prometheus/doproxy.token} # doproxy token create --name prometheus --role viewer
 #
 # Critical alerts should page the on-call engineer. Warnings can wait for working hours.
+# Alerts about the outage of a pool take their severity from its max_severity, by a join with doproxy_pool_max_severity.
 groups:
   - name: doproxy
     rules:
@@ -61,22 +62,27 @@ groups:
       # A new pool gets ten minutes for its first droplets to start serving. One that a traffic split bypasses is only degraded.
       - alert: DoproxyPoolDown
         expr: |-
-          max by (job, pool) (doproxy_pool_healthy) == 0
+          (max by (job, pool) (doproxy_pool_healthy) == 0)
+            * on (job, pool) group_left (severity)
+              (group by (job, pool, severity) (doproxy_pool_max_severity) or on (job, pool) group by (job, pool) (doproxy_pool_healthy))
             and max by (job, pool) (doproxy_pool_desired) > 0
             and max by (job, pool) (doproxy_pool_desired offset 10m) > 0
             unless on (job, pool) doproxy_conditions{type="pool.degraded"}
         for: 1m
-        labels: {severity: critical}
+        labels: {severity: '{{ or $labels.severity "critical" }}'}
         annotations:
           summary: Pool {{ $labels.pool }} has no healthy droplets. Its clients get errors.
           runbook_url: https://github.com/doproxy/doproxy/blob/main/docs/troubleshooting.md#pools-and-droplets
       - alert: DoproxyHighErrorRate
         expr: |-
           (sum by (job, pool) (rate(doproxy_pool_errors_total{class="5xx"}[2m])) >= 0.5)
-            / sum by (job, pool) (rate(doproxy_pool_requests_total[2m])) >= 0.05
+            / sum by (job, pool) (rate(doproxy_pool_requests_total[2m]))
+            * on (job, pool) group_left (severity)
+              (group by (job, pool, severity) (doproxy_pool_max_severity) or on (job, pool) group by (job, pool) (doproxy_pool_requests_total))
+            >= 0.05
             unless on (job, pool) max_over_time(doproxy_conditions{type=~"pool[.](down|empty|maintenance)"}[2m])
         for: 2m
-        labels: {severity: critical}
+        labels: {severity: '{{ or $labels.severity "critical" }}'}
         annotations:
           summary: '{{ $value | humanizePercentage }} of the requests to pool {{ $labels.pool }} fail. See `doproxy logs --status 5xx`.'
           runbook_url: https://github.com/doproxy/doproxy/blob/main/docs/troubleshooting.md#pools-and-droplets

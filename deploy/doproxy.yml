@@ -539,6 +539,7 @@ pools:
   ##- name: shop
   ##  worker: false
   ##  ephemeral_data: false
+  ##  max_severity: critical
   ##  template:
   ##    container:
   ##      image: registry.example.com/shop/web:v1

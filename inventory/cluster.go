@@ -376,6 +376,8 @@ type Condition struct {
 
 	// Recorded says that an event with a record is about it, so that none is to be made when it begins.
 	Recorded bool `json:"-"`
+	// IsCapped says that its pool's max_severity makes it a warning. It is set when the condition is read, by condition.Cap.
+	IsCapped bool `json:"-"`
 }
 
 // Usage is what of the limits is used.

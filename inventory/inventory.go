@@ -77,6 +77,8 @@ type PoolSpec struct {
 	Worker bool `json:"worker,omitempty"`
 	// EphemeralData accepts that the data on a container's disk is lost with its droplet.
 	EphemeralData bool `json:"ephemeral_data,omitempty" changes:"nothing"`
+	// MaxSeverity caps the severity of the pool's own problems.
+	MaxSeverity string `json:"max_severity,omitempty" oneof:"critical warning" changes:"nothing"`
 	// Members is nil for a pool whose droplets doproxy creates from Template.
 	Members *PoolMembers `json:"members,omitempty" before:"backend" none:"none" changes:"haproxy"`
 }

@@ -57,8 +57,12 @@ func (o *outbox) hasAlertFor(key string) bool {
 
 // joinsOutage reports whether an event starts a lesser incident of a pool whose outage is open in a pager.
 func (o *outbox) joinsOutage(e inventory.Event) bool {
+	outage := "outage/pool/" + e.Pool
+	if e.Pool == "" || e.Parameters[condition.ParameterKey] == outage { // with max_severity, the outage is a warning too
+		return false
+	}
 	isLesser := e.Type == condition.IncidentStarted && e.Parameters[condition.ParameterSeverity] != "critical"
-	return isLesser && e.Pool != "" && o.hasAlertFor("outage/pool/"+e.Pool)
+	return isLesser && o.hasAlertFor(outage)
 }
 
 // dropEnded forgets the unannounced incidents that are no longer open. It must wait for their pending resolutions to be skipped.

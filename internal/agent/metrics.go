@@ -7,6 +7,7 @@ import (
 	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/fleet/autoscaler"
 	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/mirror"
 	"github.com/doproxy/doproxy/server"
@@ -99,11 +100,14 @@ var (
 	healthyDesc  = prometheus.NewDesc("doproxy_pool_healthy", "Serving droplets that are not down on a majority of nodes.", []string{"pool"},
 		nil)
 	costDesc = prometheus.NewDesc("doproxy_pool_cost_hourly_dollars", "Hourly cost of a pool's droplets.", []string{"pool"}, nil)
+
+	maxSeverityDesc = prometheus.NewDesc("doproxy_pool_max_severity", "1 for each pool whose max_severity caps its problems.",
+		[]string{"pool", "severity"}, nil)
 )
 
 // Describe implements prometheus.Collector.
 func (c *fleetCollector) Describe(out chan<- *prometheus.Desc) {
-	for _, desc := range []*prometheus.Desc{dropletsDesc, desiredDesc, healthyDesc, costDesc} {
+	for _, desc := range []*prometheus.Desc{dropletsDesc, desiredDesc, healthyDesc, costDesc, maxSeverityDesc} {
 		out <- desc
 	}
 }
@@ -132,6 +136,9 @@ func (c *fleetCollector) Collect(out chan<- prometheus.Metric) {
 		}
 		gauge(desiredDesc, float64(desired))
 		gauge(healthyDesc, float64(counts[cell{p.Name, inventory.Serving}]-int(server.CountUnhealthy(state, p.Name))))
+		if condition.ParseSeverity(p.MaxSeverity) == condition.Warning {
+			out <- prometheus.MustNewConstMetric(maxSeverityDesc, prometheus.GaugeValue, 1, p.Name, p.MaxSeverity)
+		}
 		costs[p.Name] += 0
 		for _, phase := range phases {
 			counts[cell{p.Name, phase}] += 0

@@ -58,7 +58,7 @@ func TestParsePoolsBad(t *testing.T) {
 		{"pools: []\n", "p.yml: contains nothing to apply: add a pool (starting with name:), limits: or ingress:"},
 		{"web\n", `p.yml:1: "web" is not a mapping: add keys below it, such as name:`},
 		{"name: web\nmax: 5000\n" + template1, "p.yml:2: max: 5000 must be 1 to 1000"},
-		{"name: web\ncolor: red\n" + template1, "p.yml:2: color: unknown key: use one of name, hostname_prefix, desired, min, max, template, members, backend, policy, autoscaling, healing, rollout, firewall, worker, ephemeral_data"},
+		{"name: web\ncolor: red\n" + template1, "p.yml:2: color: unknown key: use one of name, hostname_prefix, desired, min, max, template, members, backend, policy, autoscaling, healing, rollout, firewall, worker, ephemeral_data, max_severity"},
 		{"name: web\n" + template1 + "---\nname: web\n" + template1, `p.yml:4: name: "web" is already the name of the pool on line 1: rename one`},
 		{"name: web\nmax: x\n" + template1 + "---\nname: api\nmax: -1\n" + template1, "p.yml:2: max: \"x\" is not an integer: use a value such as 20\np.yml:6: max: -1 must be 1 to 1000"},
 		{"limits: {droplets: 5}\n---\nlimits: {droplets: 6}\n", "p.yml:3: limits: is a duplicate of line 1: remove one"},

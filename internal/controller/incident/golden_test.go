@@ -15,7 +15,7 @@ func TestGoldenAnswers(t *testing.T) {
 		c := inventory.Condition{Type: kind}
 		started := startedEvent(&inventory.Incident{Condition: c}, "", time.Time{})
 		return conditiontest.Answers{
-			"pages after":  startDelay(kind),
+			"pages after":  startDelay(c),
 			"incident":     strings.TrimPrefix(keyOf(c), string(kind)),
 			"needs action": started.Parameters[condition.ParameterNeedsAction],
 		}

@@ -28,11 +28,11 @@ const (
 	minPoolDelay, maxPoolDelay = time.Minute, 10 * time.Minute
 )
 
-func startDelay(t inventory.EventType) time.Duration {
+func startDelay(c inventory.Condition) time.Duration {
 	switch {
-	case condition.Of(t).Paging.Immediate:
+	case condition.Of(c.Type).Paging.Immediate:
 		return 0
-	case condition.SeverityOf(t) == condition.Critical:
+	case condition.CappedSeverity(c) == condition.Critical:
 		return criticalDelay
 	}
 	return routineDelay
@@ -72,7 +72,12 @@ func newIncident(st *inventory.State, key string, c inventory.Condition, since t
 	c.Parameters = parameters
 	c.Fix = withCommand(c.Fix)
 	id := fmt.Sprintf("i%.12x", sha256.Sum256([]byte(key)))
-	return &inventory.Incident{ID: id, Condition: c, Severity: condition.SeverityOf(c.Type).String()}
+	return &inventory.Incident{ID: id, Condition: c, Severity: severityIn(st, c)}
+}
+
+// severityIn returns the severity that a new incident for a condition gets.
+func severityIn(st *inventory.State, c inventory.Condition) string {
+	return condition.CappedSeverity(condition.Cap(st, c)).String()
 }
 
 // withCommand returns a fix that has a command or a link, as that of every notification does.

@@ -67,7 +67,7 @@ func (t *tracker) plan(v control.View) control.Plan {
 	var ongoing []*inventory.Incident
 	for i := range v.State.Incidents.Values() {
 		open[i.Condition.Key] = true
-		plan.Groups = append(plan.Groups, t.update(v, i, active, conditions)...)
+		plan.Groups = append(plan.Groups, t.follow(v, i, active, conditions)...)
 		// An outage that only awaits traffic to resolve must not hide other problems.
 		if !i.IsSilenced && t.seen[i.Condition.Key].absence(v.Now) < resolveDelay {
 			ongoing = append(ongoing, i)
@@ -109,6 +109,25 @@ func (t *tracker) observe(key string, now time.Time) *sighting {
 	}
 	t.seen[key].observe(now)
 	return t.seen[key]
+}
+
+// follow updates an open incident, or ends it if its pool's max_severity has changed. Receivers cannot change the severity of an alert,
+// so a problem that persists becomes a new incident.
+func (t *tracker) follow(
+	v control.View, i *inventory.Incident, active map[string][]inventory.Condition, conditions func() []inventory.Condition,
+) []control.Group {
+	c := i.Condition
+	obeysPool := condition.Of(c.Type).Has(condition.Cappable) && v.State.Pools.Get(c.Pool) != nil
+	if !obeysPool || severityIn(v.State, c) == i.Severity {
+		return t.update(v, i, active, conditions)
+	}
+
+	t.observe(c.Key, v.Now)
+	e := resolvedEvent(i, ulid.Make().String(), v.Now.Add(v.WallAhead))
+	e.Message = "closed, because the pool's max_severity is now " + severityIn(v.State, c) + ": " + c.Message
+	g := t.record(e)
+	g.Writes.Add(inventory.Delete(t.keys, i))
+	return []control.Group{g}
 }
 
 // update follows an open incident, and resolves it when that is due.
@@ -197,7 +216,7 @@ func (t *tracker) openIfDue(
 	v control.View, key string, active []inventory.Condition, ongoing []*inventory.Incident,
 ) (*inventory.Incident, control.Group) {
 	s, c := t.observe(key, v.Now), active[0]
-	if s.duration() < startDelay(c.Type) || isSilenced(v, c) {
+	if s.duration() < startDelay(c) || isSilenced(v, c) {
 		return nil, control.Group{}
 	}
 	i := newIncident(v.State, key, summarize(active), s.start().Add(v.WallAhead))

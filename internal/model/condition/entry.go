@@ -122,4 +122,6 @@ const (
 	FailedFailover
 	// FailingDroplets marks a sign that droplets do not work. It does not delay a rollout that began later, which replaces them.
 	FailingDroplets
+	// Cappable marks a critical condition that harms only the pool that it names, and so obeys that pool's max_severity.
+	Cappable
 )

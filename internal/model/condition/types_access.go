@@ -45,6 +45,7 @@ var accessTypes = []Entry{
 		Meaning: "A pool's secrets cannot be decrypted, so it cannot create droplets. Running droplets keep serving.",
 		Fix: "Set the secrets again, restore a backup made with --secrets, or start the agents once with the previous DigitalOcean " +
 			"token and resume the pool.",
+		Traits: Cappable,
 	},
 	{
 		Type: SecretsReverted, Kind: Condition, Severity: Warning,

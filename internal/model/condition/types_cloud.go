@@ -60,6 +60,7 @@ var cloudTypes = []Entry{
 		Type: FirewallBlocked, Kind: Condition, Severity: Critical,
 		Meaning: "A cloud firewall drops the traffic of clients or load balancers.",
 		Fix:     "Open the port that the message names.",
+		Traits:  Cappable,
 	},
 	{
 		Type: FirewallExposed, Kind: Condition, Severity: Warning,

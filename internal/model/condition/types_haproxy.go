@@ -107,7 +107,7 @@ var haproxyTypes = []Entry{
 		Type: HostRejected, Kind: Condition, Severity: Critical,
 		Meaning:   "A site was renamed, and its application rejects the new name, so clients of that name get errors.",
 		Fix:       "Allow the name in the application, or put the old name first in `backend.hosts` again.",
-		Traits:    ClientImpact,
+		Traits:    ClientImpact | Cappable,
 		Paging:    Paging{NeedsAction: true},
 		Guide:     Guide{Links: []Link{ToRouting}},
 		Progress:  Unrelated,

@@ -332,6 +332,10 @@ type Pool struct {
 	// Accepts that data on a container's disk, in a VOLUME or a SQLite database, is lost with its
 	// droplet. A new pool with such data needs it.
 	EphemeralData bool `protobuf:"varint,130,opt,name=ephemeral_data,json=ephemeralData,proto3" json:"ephemeral_data,omitempty"`
+	// The highest severity of the pool's own problems. Set warning for a staging pool, so that its
+	// outages are not critical.
+	// Values: critical or warning. Default: critical.
+	MaxSeverity string `protobuf:"bytes,140,opt,name=max_severity,json=maxSeverity,proto3" json:"max_severity,omitempty"`
 	// Droplets of the previous release that are kept for a rollback. Costs include them, but other counts and lists do not.
 	Kept int32 `protobuf:"varint,80,opt,name=kept,proto3" json:"kept,omitempty"`
 	// When the first of the kept droplets is deleted.
@@ -669,6 +673,13 @@ func (x *Pool) GetEphemeralData() bool {
 		return x.EphemeralData
 	}
 	return false
+}
+
+func (x *Pool) GetMaxSeverity() string {
+	if x != nil {
+		return x.MaxSeverity
+	}
+	return ""
 }
 
 func (x *Pool) GetKept() int32 {
@@ -7625,7 +7636,7 @@ var File_doproxy_v1_resources_proto protoreflect.FileDescriptor
 const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\n" +
 	"\x1adoproxy/v1/resources.proto\x12\n" +
-	"doproxy.v1\x1a\x1cdoproxy/v1/autoscaling.proto\x1a\x18doproxy/v1/rollout.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x19google/api/resource.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xb7\x14\n" +
+	"doproxy.v1\x1a\x1cdoproxy/v1/autoscaling.proto\x1a\x18doproxy/v1/rollout.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x19google/api/resource.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe0\x14\n" +
 	"\x04Pool\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\bR\x04name\x12/\n" +
 	"\x0fhostname_prefix\x18\x02 \x01(\tB\x06\xe0A\x01\xe0A\x05R\x0ehostnamePrefix\x12\"\n" +
@@ -7672,7 +7683,8 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\rstart_failure\x18F \x01(\v2\x18.doproxy.v1.StartFailureB\x03\xe0A\x03R\fstartFailure\x126\n" +
 	"\amembers\x18< \x01(\v2\x17.doproxy.v1.PoolMembersB\x03\xe0A\x01R\amembers\x12\x1b\n" +
 	"\x06worker\x18K \x01(\bB\x03\xe0A\x01R\x06worker\x12+\n" +
-	"\x0eephemeral_data\x18\x82\x01 \x01(\bB\x03\xe0A\x01R\rephemeralData\x12\x17\n" +
+	"\x0eephemeral_data\x18\x82\x01 \x01(\bB\x03\xe0A\x01R\rephemeralData\x12'\n" +
+	"\fmax_severity\x18\x8c\x01 \x01(\tB\x03\xe0A\x01R\vmaxSeverity\x12\x17\n" +
 	"\x04kept\x18P \x01(\x05B\x03\xe0A\x03R\x04kept\x12I\n" +
 	"\x10kept_expire_time\x18Q \x01(\v2\x1a.google.protobuf.TimestampB\x03\xe0A\x03R\x0ekeptExpireTime\x12&\n" +
 	"\toperation\x18R \x01(\tB\x03\xe0A\x03H\x01R\toperation\x88\x01\x01\x12C\n" +

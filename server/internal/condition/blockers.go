@@ -110,7 +110,7 @@ func reportedOf(st *inventory.State, isSelected func(pool string) bool) (out []i
 	}
 	for _, c := range st.Report.Conditions {
 		if isSelected(c.Pool) && !isStale(st, c) {
-			out = append(out, c)
+			out = append(out, condition.Cap(st, c))
 		}
 	}
 	return out

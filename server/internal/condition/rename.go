@@ -17,7 +17,7 @@ func OfRename(st *inventory.State, p *inventory.Pool) *inventory.Condition {
 		return nil
 	}
 	found := func(kind inventory.EventType, message, fix string) *inventory.Condition {
-		return new(ofPool(kind, p.Name, time.Time{}, message, fix))
+		return new(condition.Cap(st, ofPool(kind, p.Name, time.Time{}, message, fix)))
 	}
 	rejection := fmt.Sprintf("the application rejects the host name %s", r.To)
 	outage := fmt.Sprintf("clients of %s get errors. The application rejects that host name", r.To)

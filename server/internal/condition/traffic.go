@@ -22,7 +22,7 @@ func OfTraffic(st *inventory.State, p *inventory.Pool, now time.Time) *inventory
 		return &Blockers(st, nil)[0]
 	}
 	found := func(kind inventory.EventType, message, fix string) *inventory.Condition {
-		return new(ofPool(kind, p.Name, time.Time{}, message, fix))
+		return new(condition.Cap(st, ofPool(kind, p.Name, time.Time{}, message, fix)))
 	}
 	serving, unhealthy := CountServing(st, p.Name)
 	rate := verdict.ReportOf(st, p.Name)

@@ -35,9 +35,12 @@ func Problems(st *inventory.State, local []inventory.Condition, now time.Time) [
 	return all
 }
 
-// compareSeverity sorts the most severe first.
+// compareSeverity sorts the most severe first. A capped outage precedes other warnings, so that it still leads its symptoms.
 func compareSeverity(a, b inventory.Condition) int {
-	return cmp.Compare(condition.SeverityOf(b.Type), condition.SeverityOf(a.Type))
+	return cmp.Or(
+		cmp.Compare(condition.CappedSeverity(b), condition.CappedSeverity(a)),
+		cmp.Compare(condition.SeverityOf(b.Type), condition.SeverityOf(a.Type)),
+	)
 }
 
 // judge returns the verdict that follows from problems, which are sorted by severity.
