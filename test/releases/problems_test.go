@@ -107,7 +107,7 @@ func TestTwoFailedReleasesGetTwoCards(t *testing.T) {
 		s.try("deploy shop shop:v2")
 		s.try("apply -f " + s.file("pools:\n"+blog))
 
-		ofShop := []string{"shop: clients are served. Generation 2 (shop:v2) was rolled back", "cannot start", "Logs", "jobs: "}
+		ofShop := []string{"shop: clients are served. Release 2 (shop:v2, by ", ") was rolled back", "cannot start", "Logs", "jobs: "}
 		for range 20 { // blog alternates between a backoff and new attempts
 			time.Sleep(5 * time.Second)
 			s.wantCards("/", []string{"blog: ", "o droplet", "exited with code 2", "no such module", "Logs"}, ofShop)

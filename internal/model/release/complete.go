@@ -120,8 +120,9 @@ func (m *machine) announceCompletion() {
 
 	protected := m.namesOf(func(d Droplet) bool { return d.Protected && d.IsOutdated })
 	adopted := m.namesOf(func(d Droplet) bool { return d.Adopted && d.TemplateHash == "" })
+	release := describeNumber(m.State, pool, number)
 	except := func(names []string, why string) string {
-		return fmt.Sprintf("generation %d is rolled out except for %s: %s", number, prose.List(names, listedNames), why)
+		return fmt.Sprintf("%s is rolled out except for %s: %s", release, prose.List(names, listedNames), why)
 	}
 	restart := "`doproxy rollout restart " + pool + "`"
 	unprotect := "`doproxy droplet unprotect " + strings.Join(protected, " ") + "`, then " + restart
@@ -135,7 +136,7 @@ func (m *machine) announceCompletion() {
 	case len(adopted) > 0:
 		m.step.addEvent(condition.RolloutComplete, pool, except(adopted, "adopted droplets stay"), "to replace them too: "+restart)
 	default:
-		m.step.addEvent(condition.RolloutComplete, pool, fmt.Sprintf("all droplets run generation %d", number), "")
+		m.step.addEvent(condition.RolloutComplete, pool, "all droplets run "+release, "")
 	}
 }
 

@@ -69,7 +69,7 @@ func revert(st *inventory.State, p *inventory.Pool, target *inventory.Generation
 
 	undone := Returning(st, p, &target.Template).Where(withdrawn.Credential.IsSecret)
 	w.Pool.RevertedSecrets = lists.Set(p.RevertedSecrets, undone.Names())
-	message := fmt.Sprintf("generation %d was rolled back: %s", failed.Number, failed.Failure)
+	message := fmt.Sprintf("%s was rolled back: %s", Describe(failed), failed.Failure)
 	w.addEvent(condition.RolloutReverted, p.Name, message+ReturnedText(st, failed, w.Generation), "")
 	return w
 }

@@ -80,7 +80,7 @@ func ofRollout(st *inventory.State, pool string, now time.Time) (all []inventory
 	current := st.Generations.Get(inventory.GenerationName(pool, r.Generation))
 	if failed := revertedGeneration(st, pool); failed != nil && now.Sub(current.Created) < rollbackNotice {
 		all = append(all, ofPool(condition.RolloutReverted, pool, current.Created,
-			fmt.Sprintf("%s was rolled back: %s%s", describeGeneration(failed), failed.Failure, release.ReturnedText(st, failed, current)),
+			fmt.Sprintf("%s was rolled back: %s%s", release.Describe(failed), failed.Failure, release.ReturnedText(st, failed, current)),
 			"see `doproxy rollout status "+pool+"`, and deploy a fixed release"))
 	}
 	return all
