@@ -65,8 +65,8 @@ groups:
           (max by (job, pool) (doproxy_pool_healthy) == 0)
             * on (job, pool) group_left (severity)
               (group by (job, pool, severity) (doproxy_pool_max_severity) or on (job, pool) group by (job, pool) (doproxy_pool_healthy))
-            and max by (job, pool) (doproxy_pool_desired) > 0
-            and max by (job, pool) (doproxy_pool_desired offset 10m) > 0
+            and on (job, pool) max by (job, pool) (doproxy_pool_desired) > 0
+            and on (job, pool) max by (job, pool) (doproxy_pool_desired offset 10m) > 0
             unless on (job, pool) doproxy_conditions{type="pool.degraded"}
         for: 1m
         labels: {severity: '{{ or $labels.severity "critical" }}'}
