@@ -46,7 +46,7 @@ func ForPool(r Request, res *pb.PoolChange, stored *pb.Pool) []Step {
 	r.IsOutsideTrial = (r.IsOutsideTrial || r.IsDeploy) && !ChangesStagedField(res)
 
 	steps := r.steps(stored)
-	if r.IsDeploy || r.HasImage { // the source's rollout includes them, but an earlier call may have completed it
+	if r.Deploys() { // the source's rollout includes them, but an earlier call may have completed it
 		for _, linked := range res.GetLinkedPools() {
 			steps = append(steps, Step{Kind: Linked, Pool: api.ID(stored.GetName()), Subject: api.ID(linked), Generation: r.Generation})
 		}
@@ -83,10 +83,13 @@ func deferral(pool, text string) Step {
 	return Step{Kind: Note, Pool: pool, Subject: pool + ": " + text, Defers: true}
 }
 
+// Deploys reports whether the call is a deploy, alone or together with the whole pool.
+func (r Request) Deploys() bool { return r.IsDeploy || r.HasImage }
+
 // isUnrelated reports whether the call changed something, but not this pool's release. A deploy, or a file that changes nothing, may be
 // the retry of the very change that a pause holds.
 func (r Request) isUnrelated() bool {
-	if r.IsDeploy || r.HasImage || !r.HasChanges {
+	if r.Deploys() || !r.HasChanges {
 		return false
 	}
 	return r.Generation == 0 && !r.IsCreated

@@ -144,3 +144,14 @@ func TestRollbackNeverDefaultsToFailedRelease(t *testing.T) {
 		s.expect(0, "rollback shop --to 1 --dry-run", "generation 1 failed")
 	})
 }
+
+func TestCanaryOfKeptReleaseNamesRollback(t *testing.T) {
+	run(t, shop(withCanary), func(s site) {
+		s.expect(0, "deploy shop shop:v2 --skip-guard")
+		s.wantWithout(s.expect(0, "deploy shop shop:v3 --dry-run"), "doproxy rollback")
+		s.expect(0, "deploy shop shop:v1 --no-wait", "`doproxy rollback shop --to 1`")
+
+		s.expect(0, "rollback shop --to 1")
+		s.wantList("serving", s.serving(), "v1", "v1")
+	})
+}

@@ -19,14 +19,14 @@ func Conditions(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, no
 	found := func(key string, kind inventory.EventType, message, fix string) []inventory.Condition {
 		return []inventory.Condition{{Key: key + " " + p.Name, Type: kind, Pool: p.Name, Message: message, Fix: fix}}
 	}
-	subject := fmt.Sprintf("the rollout of generation %d in pool %s", r.Generation, p.Name)
+	subject := func() string { return "the rollout of " + describeNumber(st, p.Name, r.Generation) + " in pool " + p.Name }
 	checkShared := "check what they share, such as a database or a queue; see `doproxy logs --app --pool " + p.Name + "`"
 
 	switch state := StateWith(st, p, r); {
 	case state == Failed && !p.CurrentRelease().State.NeedsOperator():
-		return found("rollout failed", condition.RolloutFailed, subject+" failed: "+r.Paused.Message, failureFix(st, p, r))
+		return found("rollout failed", condition.RolloutFailed, subject()+" failed: "+r.Paused.Message, failureFix(st, p, r))
 	case state == SharedOutage, state == PriorOutage:
-		return found("rollout outage", condition.RolloutOutage, subject+" waits: "+r.Outage.Message, checkShared)
+		return found("rollout outage", condition.RolloutOutage, subject()+" waits: "+r.Outage.Message, checkShared)
 	case AreReplacementsStopped(r) && replacesRoutinely(p):
 		message := "pool " + p.Name + ": replacements are stopped for max_age and rebalancing: " + r.ReplacementStop.Message
 		return found("replacements", condition.RolloutReplacementsStopped, message,

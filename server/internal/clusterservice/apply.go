@@ -268,7 +268,7 @@ func (s *Service) decideApply(ctx context.Context, st *inventory.State, a applyR
 			return d, err
 		}
 		response.Notes = append(response.Notes, warning.NoteKeptMaintenance(next)...)
-		response.Notes = append(response.Notes, warning.NoteChangedLimit(st, p, next)...)
+		response.Notes = slices.Concat(response.Notes, warning.NoteChangedLimit(st, p, next), warning.NoteFasterRollback(st, p, next))
 		response.Pool.Warnings = append(response.Pool.Warnings, warning.ForRecovery(st, p, next, a.pools[i].IsRestore())...)
 		if !dryRun && a.pools[i].Deploy == nil { // a restore is previewed before the cluster has the backup's key
 			response.Pool.Warnings = append(response.Pool.Warnings, warning.ForLostUnitToken(st, next)...)

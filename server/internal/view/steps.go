@@ -21,7 +21,7 @@ func (b *Builder) PoolSteps(after *inventory.State, asked change.Request, res *p
 	}
 	steps := change.ForPool(asked, res, b.FullPool(after, p, false))
 	isWatched := b.recordBackendChange(after, res)
-	repeatsUnguardedRelease := asked.IsDeploy && release.CurrentRollout(after, p).SkipsGuard
+	repeatsUnguardedRelease := asked.Deploys() && release.CurrentRollout(after, p).SkipsGuard
 	asked.SkipsGuard = asked.SkipsGuard || repeatsUnguardedRelease
 	if !asked.AwaitsServingOnly {
 		steps = b.withVerdicts(steps, after, p, asked, res, isWatched)
@@ -50,7 +50,7 @@ func (b *Builder) withVerdicts(
 	for _, member := range append([]string{name}, res.GetLinkedPools()...) {
 		if p := after.Pools.Get(api.ID(member)); p != nil && b.ReleaseOutcome(after, p) != api.OutcomeComplete {
 			step := change.Step{Kind: change.Verdict, Pool: name, Subject: p.Name}
-			if p.Name != name && asked.IsDeploy && !asked.SkipsGuard { // a linked pool is part of the release
+			if p.Name != name && asked.Deploys() && !asked.SkipsGuard { // a linked pool is part of the release
 				step.Before = change.UnknownBaseline()
 			}
 			steps = append(steps, step)
@@ -110,7 +110,7 @@ func (b *Builder) recordBackendChange(after *inventory.State, res *pb.PoolChange
 // repeatedBackendSteps returns the steps by which a call that changes nothing judges an unproven backend again.
 func (b *Builder) repeatedBackendSteps(st *inventory.State, p *inventory.Pool, asked change.Request) []change.Step {
 	switch r := release.CurrentRollout(st, p); {
-	case asked.IsDeploy, asked.IsOutsideTrial, asked.IsRestore:
+	case asked.Deploys(), asked.IsOutsideTrial, asked.IsRestore:
 		return nil
 	case r.SkipsGuard: // the operator has accepted that this release fails requests
 		return nil
