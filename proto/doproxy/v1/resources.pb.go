@@ -1406,7 +1406,7 @@ func (x *Template) GetContainer() *Container {
 type Container struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// An image for linux/amd64, such as nginx:1.27 or registry.example.com/shop/web:v2. Required
-	// unless from is set.
+	// unless from is set, or Apply keeps or names the image.
 	Image string `protobuf:"bytes,1,opt,name=image,proto3" json:"image,omitempty"`
 	// The digest that droplets pull. Set by doproxy; to choose one, append @sha256:… to image.
 	Digest string `protobuf:"bytes,2,opt,name=digest,proto3" json:"digest,omitempty"`
