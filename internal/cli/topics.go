@@ -142,7 +142,7 @@ apply the file. A rolling update replaces the droplets, and the command waits fo
 
     doproxy deploy web ghcr.io/acme/shop:v2
     doproxy apply -f web.yml
-    doproxy apply -f web.yml --image web=ghcr.io/acme/shop:v3  # both, as one release
+    doproxy apply -f web.yml --image web=ghcr.io/acme/shop:v3  # both together
     doproxy rollout history web  # releases and their outcomes
     doproxy rollback web         # return to the last release that worked
 

@@ -94,18 +94,7 @@ func TestDocumentedWorkflow(t *testing.T) {
 			p.commit("release_command: [/app/release], env: {ORDERS: enabled}", "checks: [{path: /orders}]")
 			p.runWorkflow(t, "c0ffee")
 
-			runs, err := admin.ReleaseRuns(t.Context())
-			if err != nil {
-				t.Fatal(err)
-			}
-			var got []string
-			for _, run := range runs {
-				pool, _, _ := strings.Cut(run.Droplet, "-")
-				got = append(got, pool+" "+filepath.Base(run.Image)+" "+run.State)
-			}
-			if diff := cmp.Diff([]string{"staging web:c0ffee succeeded", "production web:c0ffee succeeded"}, got); diff != "" {
-				t.Errorf("migrations (-want +got):\n%s", diff)
-			}
+			wantOneMigrationEach(t, admin)
 			production := p.ok(0, "pool", "show", "production", "-o", "yaml")
 			for _, want := range []string{"web:c0ffee", "ORDERS", "/orders"} {
 				if !strings.Contains(production, want) {
@@ -113,5 +102,21 @@ func TestDocumentedWorkflow(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func wantOneMigrationEach(t *testing.T, admin dosim.Admin) {
+	t.Helper()
+	runs, err := admin.ReleaseRuns(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, run := range runs {
+		pool, _, _ := strings.Cut(run.Droplet, "-")
+		got = append(got, pool+" "+filepath.Base(run.Image)+" "+run.State)
+	}
+	if diff := cmp.Diff([]string{"staging web:c0ffee succeeded", "production web:c0ffee succeeded"}, got); diff != "" {
+		t.Errorf("migrations (-want +got):\n%s", diff)
 	}
 }

@@ -79,7 +79,7 @@ func (s consoleSite) generation(number int64, tag, trigger, failure string) *pb.
 	if failure != "" {
 		g.Outcome, g.OutcomeReason = "rolled-back", failure
 	}
-	return &pb.GenerationTemplate{Generation: g, Template: imageTemplate(tag)}
+	return &pb.GenerationTemplate{Generation: g, Template: imageTemplate(tag), RollbackCandidate: tag == "v2"}
 }
 
 func (s consoleSite) report(problems ...*pb.Condition) {
@@ -269,7 +269,7 @@ func TestPoolsPage(t *testing.T) {
 	wantText(t, shared.Body.String(), `name="next" value="pools"`)
 }
 
-// Generation 1 has the current template, and generation 3 failed.
+// The server offers generations 4 and 2.
 func TestRollbackButtons(t *testing.T) {
 	s := newConsoleSite(t)
 	buttons := func() []string { return matches(s.get("/pools/web"), `href="change/undo\?name=pools/web&amp;([^"]*)"`) }
