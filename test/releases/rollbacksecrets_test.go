@@ -234,3 +234,26 @@ func TestPoolWakesWithStableImageAndNewSecret(t *testing.T) {
 		s.wantSecret("original")
 	})
 }
+
+func TestAddedSecretOutlivesRollbackAfterCompletion(t *testing.T) {
+	run(t, shop("min: 2"), func(s site) {
+		defer s.StartClients("shop").Stop()
+		s.expect(0, "deploy shop shop:v2 --secrets-file "+s.file("MAIL=added"))
+		s.script("shop", "v2", failsAll)
+		s.awaitVersions("v1", "v1")
+		time.Sleep(time.Minute)
+
+		s.expect(0, "deploy shop shop:v3")
+		s.wantList("MAIL", s.secretsOnDroplets("shop", "MAIL"), "added")
+	})
+}
+
+func TestFixAfterRollbackOfGroupNamesItsTarget(t *testing.T) {
+	run(t, shop("min: 1")+jobs("min: 1"), func(s site) {
+		s.expect(0, "deploy shop shop:v2")
+		s.expect(0, s.setSecret("rotated"))
+		s.script("jobs", "v1", crashes)
+
+		s.expect(4, "rollback shop --to 1", "`doproxy rollback shop --to 3`")
+	})
+}

@@ -79,6 +79,7 @@ func TestRollbackSkipsBrokenReleaseThatSkippedGuard(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		s.try(s.setSecret("rotated"))
 
+		s.wantWithout(s.expect(0, "events --pool shop"), "brings back")
 		s.wantList("buttons", s.rollbackButtons(), "1")
 		s.expect(0, "rollback shop --to 2 --with-secrets --dry-run", "generation 2 failed", "requests failed")
 		s.expect(0, "rollback shop")
@@ -153,5 +154,21 @@ func TestCanaryOfKeptReleaseNamesRollback(t *testing.T) {
 
 		s.expect(0, "rollback shop --to 1")
 		s.wantList("serving", s.serving(), "v1", "v1")
+	})
+}
+
+func TestRedeployOfBrokenReleaseDoesNotClearIt(t *testing.T) {
+	run(t, shop("min: 1"), func(s site) {
+		defer s.StartClients("shop").Stop()
+		s.script("shop", "v2", failsAll)
+		s.script("shop", "v3", crashes)
+		s.expect(0, "deploy shop shop:v2 --skip-guard")
+		s.expect(4, "deploy shop shop:v3")
+		time.Sleep(time.Minute)
+		s.wantWithout(s.expect(4, "deploy shop shop:v2"), "Success")
+		s.expect(0, "deploy shop shop:v4")
+
+		s.expect(0, "rollback shop")
+		s.wantList("serving", s.serving(), "v1")
 	})
 }

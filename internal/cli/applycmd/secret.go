@@ -25,8 +25,8 @@ func secretCommand(c *session.CLI) *cobra.Command {
 		Use: "secret", Aliases: []string{"secrets"}, GroupID: command.GroupPools,
 		Short: "Manage the secret environment variables of a pool",
 		Long: `Secrets are environment variables of a pool's container that are stored encrypted and cannot
-be read back. Each change is a release: it replaces the pool's droplets, and a rollback
-restores the previous values.`,
+be read back. Each change is a release: it replaces the pool's droplets. A rollback keeps
+the current values, unless you pass --with-secrets.`,
 		Example: "  doproxy secret set web DATABASE_URL\n  doproxy secret list web",
 	}
 	cmd.AddCommand(secretSetCommand(c), secretUnsetCommand(c), secretRotateCommand(c))

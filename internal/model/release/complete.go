@@ -115,7 +115,7 @@ func (m *machine) announceCompletion() {
 	number := m.Rollout.Generation
 	if guard := m.Rollout.Guard; guard != nil && guard.Verdict != inventory.VerdictPassed {
 		message := describeUnproven(number, guard)
-		m.step.addEvent(condition.RolloutUnverified, pool, message, "check the application; "+UndoAdvice(m.State, m.Rollout))
+		m.step.addEvent(condition.RolloutUnverified, pool, message, "check the application; "+UndoAdvice(m.step.ApplyTo(m.State), m.Rollout))
 	}
 
 	protected := m.namesOf(func(d Droplet) bool { return d.Protected && d.IsOutdated })

@@ -140,7 +140,7 @@ func returnAdvice(st *inventory.State, r *inventory.Rollout) string {
 	}
 
 	switch {
-	case p == nil, previous == nil:
+	case p == nil, previous == nil, target != nil && target.Template.IsEquivalent(&p.Template):
 		return "deploy a fix"
 	case target == nil && KnownFailure(st, previous) == "": // a linked pool's own rollback
 		return "return to the previous release with " + RollbackCommand(st, p, previous)

@@ -39,7 +39,7 @@ func ReturnTarget(st *inventory.State, r *inventory.Rollout) *inventory.Generati
 		return nil
 	case undone.Failure != "", undone.Template.Source() != "":
 		return nil
-	case !isAtFault(undone):
+	case KnownFailure(st, undone) == "":
 		return undone
 	}
 	return lastAlternativeToSuggest(st, r)

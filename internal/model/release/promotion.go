@@ -25,7 +25,7 @@ func (o Obstacle) Explain(pool string) (reason, fix string) {
 	const deployAgain = "deploy a release that works there, or name the image instead of the pool"
 	switch o {
 	case SourceRolledBack:
-		return "its latest deploy was rolled back", deployAgain
+		return "its latest deploy was rolled back", "deploy a new image there, or name the image instead of the pool"
 	case SourceUnfinished:
 		return "its latest deploy has not finished", "wait for it with `doproxy rollout status " + pool + " --follow`, and retry"
 	case SourceEmpty:

@@ -45,11 +45,19 @@ func RollbackCaveat(st *inventory.State, p *inventory.Pool, target *inventory.Ge
 
 // UndoCommand returns the command that undoes a pool's last release, with its caveat. It names the source if the release came from there.
 func UndoCommand(st *inventory.State, p *inventory.Pool) string {
-	target := LastGood(st, CurrentRollout(st, p))
+	r := CurrentRollout(st, p)
+	target := LastGood(st, r)
 	if source := st.Pools.Get(p.Template.Source()); source != nil && target != nil && LeavesSource(p, target) {
 		return UndoCommand(st, source)
 	}
-	return rollbackCommand(st, p, target, "")
+	if !IsRollback(st, r) {
+		return rollbackCommand(st, p, target, "")
+	}
+
+	if target = ReturnTarget(st, r); target != nil { // a second rollback must name its target
+		return RollbackCommand(st, p, target)
+	}
+	return "`doproxy rollback " + p.Name + " --to N`"
 }
 
 // RollbackCommand returns the command that names a generation, with its caveat.

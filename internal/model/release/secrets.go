@@ -120,6 +120,9 @@ func restoreSecrets(st *inventory.State, next *inventory.Pool, in Intent) {
 		next.HeldSecrets = nil
 	case in.Kind == Revert:
 		next.RevertedSecrets = lists.Set(next.RevertedSecrets, undone.Names())
+		if r := CurrentRollout(st, in.Pool); !IsInProgress(r) || IsReopened(st, r) { // the command that added them has succeeded
+			next.HeldSecrets = heldSecrets(in.Pool, &next.Template)
+		}
 	default:
 		isReplaced := func(c withdrawn.Credential) bool { return c.IsReplaced }
 		next.RevertedSecrets = lists.Set(next.RevertedSecrets, undone.Where(isReplaced).Names())

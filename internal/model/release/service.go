@@ -3,6 +3,7 @@ package release
 import (
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/judge"
@@ -25,7 +26,8 @@ func IsUnderReview(st *inventory.State, p *inventory.Pool) bool {
 		return false
 	}
 	if r.Guard == nil {
-		return r.Generation > 1 && !hasGuard(p, r)
+		isUnguarded := r.Generation > 1 && !hasGuard(p, r)
+		return isUnguarded || serviceOf(p, r.Generation).Result == inventory.ServedBadly
 	}
 	return !hasPassed(r.Guard)
 }
@@ -91,6 +93,21 @@ func failedService(st *inventory.State, r *inventory.Rollout) *inventory.Service
 		Generation: r.Generation, Result: inventory.ServedBadly, ErrorPercent: int(math.Round(allFail * report.Ratio())),
 		Message: fmt.Sprintf("%d of %d requests failed", counts.Failures, counts.Requests),
 	}
+}
+
+// firstService returns the fault that a generation begins with, because its template was at fault when it last served, or nil. Droplets
+// that already run it get no new verdict.
+func (s start) firstService(begun, ended *inventory.Generation) *inventory.Service {
+	for _, g := range slices.Concat([]*inventory.Generation{ended}, s.st.PoolGenerations(begun.Pool)) {
+		if g.Completed.IsZero() || !g.Template.IsEquivalent(&begun.Template) {
+			continue
+		}
+		if !isAtFault(g) {
+			return nil
+		}
+		return &inventory.Service{Generation: begun.Number, Result: inventory.ServedBadly, Message: faultOf(g)}
+	}
+	return nil
 }
 
 // finalService returns the Service of the generation that ends, or nil if its rollout's verdict says all that is known.

@@ -40,6 +40,7 @@ func (s start) writes() Writes {
 		Template: s.next.Template, Created: s.now, Cause: s.intent.Cause,
 	}
 	ended := s.endGeneration()
+	s.next.Service = s.firstService(begun, ended)
 	r := &inventory.Rollout{
 		Pool: s.next.Name, Generation: begun.Number, Stable: s.stableNumber(), Phase: inventory.RolloutProgressing,
 		Since: s.now, Started: s.now, SkipsGuard: s.intent.SkipsGuard, Baseline: s.inheritBaseline(),
@@ -198,9 +199,12 @@ func (s start) needsCanary() bool {
 	}
 }
 
-// needsWatch reports whether a rollback has nothing to replace, and so would succeed although the pool's requests fail.
+// needsWatch reports whether a rollback, or a deploy of the release that still serves, has nothing to replace, and so would succeed
+// although the pool's requests fail.
 func (s start) needsWatch(r *inventory.Rollout) bool {
-	if s.intent.Kind != Undo || IsInProgress(r) {
+	isRedeploy := s.intent.Kind == Deploy && s.countServing() > 0 && IsRolledOut(r)
+	returnsToEarlier := s.intent.Kind == Undo || isRedeploy
+	if !returnsToEarlier || IsInProgress(r) {
 		return false
 	}
 	return verdict.ReportOf(s.st, r.Pool).IsBad(verdict.Gross)
