@@ -19,7 +19,9 @@ func Conditions(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, no
 	found := func(key string, kind inventory.EventType, message, fix string) []inventory.Condition {
 		return []inventory.Condition{{Key: key + " " + p.Name, Type: kind, Pool: p.Name, Message: message, Fix: fix}}
 	}
-	subject := func() string { return "the rollout of " + describeNumber(st, p.Name, r.Generation) + " in pool " + p.Name }
+	subject := func() string {
+		return "the rollout of " + describeNumber(st, p.Name, r.Generation) + " in pool " + p.Name
+	}
 	checkShared := "check what they share, such as a database or a queue; see `doproxy logs --app --pool " + p.Name + "`"
 
 	switch state := StateWith(st, p, r); {

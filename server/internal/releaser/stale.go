@@ -97,6 +97,6 @@ func checkReturn(st *inventory.State, next *inventory.Pool, changes []*pb.ApplyR
 		return nil
 	}
 	return api.Invalid(api.PoolName(next.Name)+".template.container", c.Image, fmt.Sprintf(
-		"is the release of generation %d, which failed or was rolled back: revert it in the file (the pool has %s), or return to it first with %s",
-		history[i].Number, stored.Image, release.RollbackCommand(st, st.Pools.Get(next.Name), history[i])))
+		"is the release of generation %d, which failed or was rolled back: revert it in the file (the pool has %s), or return to it first "+
+			"with %s", history[i].Number, stored.Image, release.RollbackCommand(st, st.Pools.Get(next.Name), history[i])))
 }
