@@ -32,6 +32,7 @@ var (
 	migrationJoin   = runBlock(migratingPage, "Add a load balancer", 1)
 	migrationReturn = runBlock(migratingPage, "Return to the script", 0)
 	_               = skipBlock(migratingPage, "From a managed load balancer or autoscale pool", 0, "it needs a managed load balancer")
+	_               = skipBlock(migratingPage, "From Heroku", 0, "TestHerokuRecipe in internal/config/envfile runs it")
 )
 
 // scriptDirectory is where the script of 2015 is. The agent cannot read it.
