@@ -132,7 +132,8 @@ func (s *site) undo() bool {
 	if c := target.Template.Container; !s.passed[releaseName(c)] {
 		s.violatef(4, "%s is the target of a rollback, and never served", releaseName(c))
 	}
-	return s.begin(release.Intent{Kind: release.Undo, Pool: s.pool("web"), Target: target})
+	needsSecrets := release.UndoesOnlySecrets(s.pool("web"), target) // the API rejects it otherwise
+	return s.begin(release.Intent{Kind: release.Undo, Pool: s.pool("web"), Target: target, WithSecrets: needsSecrets})
 }
 
 func (s *site) restart() bool {

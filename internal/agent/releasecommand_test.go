@@ -204,7 +204,7 @@ func TestChangedSecretIsNewRelease(t *testing.T) {
 		for range 2 {
 			c.expect(0, "deploy shop shop:v2 --secrets-file "+writeFile(t, "KEY=correct\n"))
 		}
-		c.expect(cli.ExitRefused, "rollout undo shop --to 2", "exited with code 3")
+		c.expect(cli.ExitRefused, "rollout undo shop --to 2 --with-secrets", "exited with code 3")
 		c.wantHealing("v2")
 		c.wantRuns("v1 succeeded", "v2 failed", "v2 succeeded")
 	})

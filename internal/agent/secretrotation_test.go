@@ -48,7 +48,7 @@ func TestRotateSecretKey(t *testing.T) {
 		if ids := slices.Sorted(c.State().SecretKeys.Keys()); len(ids) != 3 || ids[0] != current {
 			t.Errorf("the pool uses %s, but older agents would choose the first of %v", current, ids)
 		}
-		c.expect(0, "", "", "rollout undo shop --to 1")
+		c.expect(0, "", "", "rollout undo shop --to 1 --with-secrets")
 		c.checkDroplets("A", "hunter1")
 		c.expect(0, "", "", "restore --yes -f "+leakedBackup)
 		if runs := c.ReleaseRuns(); len(runs) != 2 {

@@ -139,7 +139,7 @@ func TestSecretsBelongToReleases(t *testing.T) {
 		if got := c.State().Rollouts.Get("shop").Generation; got != 3 {
 			t.Errorf("two changes led to generation %d", got)
 		}
-		c.expect(0, "container.secrets.A", "", "rollout undo shop")
+		c.expect(0, "container.secrets.A", "", "rollout undo shop --with-secrets")
 		c.checkDroplets("A", "hunter2", "B", "hunter\n3", "C", "")
 		c.expect(0, "secrets.C", "", "secret unset shop B C")
 		c.checkDroplets("A", "hunter2")

@@ -29,12 +29,14 @@ func UndoTarget(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, to
 	if to == 0 {
 		target = release.LastGood(st, r)
 	}
+	skipsCanary := to != 0 && release.AwaitsCanary(r)
 	switch {
 	case to != 0 && to != r.Generation && target == nil:
 		return nil, GenerationNotFound(p.Name, to, history)
 	case target == nil, to == r.Generation:
 		return nil, nothingToUndo(st, p, history, whyNoTarget(st, r, to))
-	case target.Template.Equals(&p.Template) && !hasRestart && !release.UndoesOnlySecrets(p, target):
+	case hasRestart, skipsCanary, release.UndoesOnlySecrets(p, target): // it has an effect even with the same template
+	case target.Template.Equals(&p.Template):
 		return nil, nothingToUndo(st, p, history, fmt.Sprintf("it has the template of generation %d", target.Number))
 	}
 	return target, nil
