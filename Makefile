@@ -26,7 +26,7 @@ CAN_BOOT = $(shell tools/can-boot-machines 2>/dev/null && echo yes)
 PROPERTY_CASES = 20
 # On a host that can boot machines, no test that needs them may skip.
 TEST_ENV = DOPROXY_BIN=$(CURDIR)/bin $(addprefix TMPDIR=,$(shell tools/memory-dir)) RAPID_CHECKS=$(PROPERTY_CASES) \
-  DOPROXY_PROGRAMS_REQUIRED=yes DOSIM_MACHINES_REQUIRED=$(or $(CAN_BOOT),no)
+  DOPROXY_PROGRAMS_REQUIRED=yes DOSIM_MACHINES_REQUIRED=$(or $(CAN_BOOT),no) DOPROXY_CORE_PROGRAMS='$(CORE_PROGRAMS)'
 TEST = $(TEST_ENV) $(COMPILE) test -vet=off -timeout 40m
 
 # Each test declares its tier and its schedule beside its code: see docs/testing.md. PACKAGES and RUN narrow a run, and FLAGS go to the tests.
@@ -69,6 +69,9 @@ $(error choose the tests to repeat, as in: make deflake PACKAGES=./haproxy RUN=T
 endif
 
 CORE_TOOLS := etcd etcd-debian pebble pebble-challtestsrv
+CORE_PACKAGES := haproxy curl git python3
+# A core test that asks for any other program fails, even on a host that has it. This file itself needs bash, make and dpkg.
+CORE_PROGRAMS := doproxy dosim $(CORE_TOOLS) $(CORE_PACKAGES) bash make dpkg
 # Each of these serves a test or two of a package, in the full tier.
 PACKAGE_TOOLS := nginx promtool alertmanager apicheck protoc-gen-go protoc-gen-go-grpc protoc-gen-openapiv2
 FULL_TOOLS := etcdctl etcdutl docker-registry versitygw grpcurl containerapp doproxy-later doproxy-bundling doproxy-race
@@ -98,7 +101,7 @@ test-disks:
 
 .PHONY: test-core-dependencies
 test-core-dependencies:
-	@tools/install-missing haproxy curl git python3
+	@tools/install-missing $(CORE_PACKAGES)
 
 # Every target that runs all tests of ./haproxy needs these, for TestUploadsToRealServers.
 .PHONY: upload-servers

@@ -153,6 +153,7 @@ func TestMaxSeverityLeavesReleasesAlone(t *testing.T) {
 	})
 }
 
+//test:tier full (promtool)
 func TestMaxSeverityInAlertRules(t *testing.T) {
 	rules, err := filepath.Abs(alertFile)
 	if err != nil {

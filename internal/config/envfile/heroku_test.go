@@ -16,6 +16,8 @@ import (
 )
 
 // TestHerokuRecipe runs the manual's commands, with a function in place of Heroku's CLI.
+//
+//test:tier full (jq)
 func TestHerokuRecipe(t *testing.T) {
 	need.Installed(t, "jq")
 	want := map[string]string{

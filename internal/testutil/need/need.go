@@ -13,6 +13,8 @@ import (
 // Installed returns the path of a program from the system's packages.
 func Installed(tb testing.TB, name string) string {
 	tb.Helper()
+	checkTier(tb, name)
+
 	for _, candidate := range []string{name, filepath.Join("/usr/sbin", name)} {
 		if path, err := exec.LookPath(candidate); err == nil {
 			return path
@@ -25,9 +27,7 @@ func Installed(tb testing.TB, name string) string {
 // Built returns the absolute path of a file that the Makefile puts into bin/, or of the same file in $DOPROXY_BIN.
 func Built(tb testing.TB, name string) string {
 	tb.Helper()
-	if strings.HasPrefix(name, "released/") {
-		FullTier(tb, "old releases")
-	}
+	checkTier(tb, name)
 
 	path, err := filepath.Abs(filepath.Join(binDir(), name))
 	if err == nil {

@@ -2,6 +2,8 @@ package need_test
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -55,6 +57,32 @@ func TestCoreTierRejectsWhatItLacks(t *testing.T) {
 		need.FullTier(r, "a browser")
 		if r.outcome != want {
 			t.Errorf("in the tier %q: got %q, want %q", tier, r.outcome, want)
+		}
+	}
+}
+
+func TestCoreTierRejectsProgramsOfOtherTiers(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "promtool"), nil, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("DOPROXY_BIN", dir)
+	t.Setenv("PATH", dir)
+
+	const rejection = "fail: this test needs promtool, which the core tier lacks: put `//test:tier full (promtool)` above it"
+	for _, c := range []struct{ tier, corePrograms, want string }{
+		{"core", "etcd promtool-old", rejection},
+		{"core", "etcd promtool", ""},
+		{"full", "etcd", ""},
+	} {
+		t.Setenv(need.TierVariable, c.tier)
+		t.Setenv(need.CoreProgramsVariable, c.corePrograms)
+		for name, find := range map[string]func(testing.TB, string) string{"Built": need.Built, "Installed": need.Installed} {
+			r := &recorder{TB: t}
+			find(r, "promtool")
+			if r.outcome != c.want {
+				t.Errorf("%s in the %s tier, with the core programs %q: got %q, want %q", name, c.tier, c.corePrograms, r.outcome, c.want)
+			}
 		}
 	}
 }
