@@ -1,11 +1,16 @@
 package inventory
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // ManualMaintenance is maintenance that `doproxy maintenance on` began.
 type ManualMaintenance struct {
 	By    string    `json:"by"` // an identity, such as token:ci
 	Since time.Time `json:"since"`
+	// StopsWork stops the scheduled jobs and the workers of all pools that share this pool's release.
+	StopsWork bool `json:"stops_work,omitempty"`
 }
 
 // String says who began the maintenance and when.
@@ -28,3 +33,21 @@ func (p *Pool) WithoutMaintenance() *Pool {
 	opened.ManualMaintenance = nil
 	return &opened
 }
+
+// WorkStoppedBy returns the pool whose maintenance stops the scheduled jobs and the workers of p, or nil. Of several pools, it returns
+// the first by name.
+func (s *State) WorkStoppedBy(p *Pool) (stopper *Pool) {
+	for other := range s.Pools.Values() {
+		stopsWork := other.ManualMaintenance != nil && other.ManualMaintenance.StopsWork
+		if !stopsWork || other.releaseSource() != p.releaseSource() {
+			continue
+		}
+		if stopper == nil || other.Name < stopper.Name {
+			stopper = other
+		}
+	}
+	return stopper
+}
+
+// releaseSource returns the name of the pool that this one is linked to, or else its own.
+func (p *Pool) releaseSource() string { return cmp.Or(p.Template.Source(), p.Name) }
