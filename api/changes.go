@@ -19,14 +19,14 @@ import (
 func PoolChanges(meta *inventory.Meta, before, after *inventory.Pool) []*pb.FieldChange {
 	old, desired := inventory.PoolSpec{Name: after.Name}, ""
 	if before != nil {
-		old, desired = before.PoolSpec, fmt.Sprint(before.Desired)
+		old, desired = before.PoolSpec, fmt.Sprint(before.WithoutStop().Desired)
 	}
 	found := specChanges(withHashes(meta, old), withHashes(meta, after.PoolSpec), before == nil)
 	found = append(found, maintenanceChanges(before, after)...)
 	if after.Members != nil { // doproxy neither names nor counts them
 		return slices.DeleteFunc(found, func(c *pb.FieldChange) bool { return c.Field == "hostname_prefix" })
 	}
-	if size := fmt.Sprint(after.Desired); size != desired { // it stands behind the names
+	if size := fmt.Sprint(after.WithoutStop().Desired); size != desired { // it stands behind the names
 		i := 0
 		if len(found) > 0 && found[0].Field == "hostname_prefix" {
 			i = 1
@@ -42,7 +42,14 @@ func maintenanceChanges(before, after *inventory.Pool) []*pb.FieldChange {
 		if p == nil || p.ManualMaintenance == nil {
 			return "off"
 		}
-		return p.ManualMaintenance.String()
+		text := p.ManualMaintenance.String()
+		if p.ManualMaintenance.StopsWork {
+			text += ", with work stopped"
+		}
+		if p.IsEndingMaintenance() {
+			text += ", until the declared checks pass"
+		}
+		return text
 	}
 	if describe(before) == describe(after) {
 		return nil

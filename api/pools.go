@@ -68,7 +68,7 @@ func HasSecretHash(meta *inventory.Meta, data, hash string) bool {
 // PoolSummary is a pool with hashes in place of its user data and other secrets, so that it can be written back unchanged.
 // etag is what PoolETag returns for the pool.
 func PoolSummary(meta *inventory.Meta, p *inventory.Pool, droplets []*inventory.Droplet, etag string) *pb.Pool {
-	m := desiredToProto(withHashes(meta, p.PoolSpec), p.Desired)
+	m := desiredToProto(withHashes(meta, p.PoolSpec), p.WithoutStop().Desired)
 	m.VariantStatuses = variantStatuses(p, droplets)
 	var cost inventory.MicroDollars
 	for _, d := range droplets {
@@ -97,7 +97,7 @@ func PoolSummary(meta *inventory.Meta, p *inventory.Pool, droplets []*inventory.
 	m.CreateBackoff = backoffToProto(p)
 	m.Pause = PauseToProto(p.Paused)
 	if manual := p.ManualMaintenance; manual != nil {
-		m.ManualMaintenance = &pb.ManualMaintenance{Caller: manual.By, StartTime: Timestamp(manual.Since)}
+		m.ManualMaintenance = &pb.ManualMaintenance{Caller: manual.By, StartTime: Timestamp(manual.Since), StopsWork: manual.StopsWork}
 	}
 	m.RestoreTime = Timestamp(p.RestoredAt)
 	if p.Rebalance != nil {
@@ -136,7 +136,7 @@ func PauseToProto(p *inventory.Pause) *pb.Pause { return shown[pb.Pause](p) }
 func PoolETag(meta *inventory.Meta, p *inventory.Pool) string {
 	spec := p.PoolSpec
 	spec.Template = hashedTemplate(meta, spec.Template)
-	desired := p.Desired
+	desired := p.WithoutStop().Desired
 	if p.DesiredBy == inventory.DesiredByAutoscaler {
 		desired = -1
 	}

@@ -132,6 +132,10 @@ const (
 	ReasonNotHeld = "NOT_HELD"
 	// ReasonJobBlocked means that a job's previous run has not ended, or that its pool is scaled to zero.
 	ReasonJobBlocked = "JOB_BLOCKED"
+	// ReasonWorkStopped means that maintenance keeps a worker pool at zero droplets.
+	ReasonWorkStopped = "WORK_STOPPED"
+	// ReasonSecretsUnsettled means that a secret that was set during maintenance has not finished rolling out, or was rolled back.
+	ReasonSecretsUnsettled = "SECRETS_UNSETTLED"
 	// ReasonLastNode says that no other node serves.
 	ReasonLastNode = "LAST_NODE"
 	// ReasonLastMember means that a drain would leave a pool without a healthy member.

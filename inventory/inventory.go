@@ -86,8 +86,10 @@ type PoolSpec struct {
 // Pool is what is wanted of one tier of droplets, and how far that has come.
 type Pool struct {
 	PoolSpec
-	// Desired droplets, within Min and Max.
+	// Desired droplets, within Min and Max unless the pool is stopped.
 	Desired int `json:"desired"`
+	// StoppedSize is nil unless maintenance has stopped this worker pool. Desired is then zero, and returns to this size afterwards.
+	StoppedSize *int `json:"stopped_size,omitempty"`
 	// DesiredBy says who set Desired last, and DesiredAt when.
 	DesiredBy string    `json:"desired_by,omitempty"`
 	DesiredAt time.Time `json:"desired_at,omitzero"`
@@ -216,7 +218,7 @@ func (p *Pool) SizeWithoutBounds() int {
 	if p.UnboundedSize != nil {
 		return *p.UnboundedSize
 	}
-	return p.Desired
+	return p.WithoutStop().Desired
 }
 
 // ClearFailures lets a pool that is held back after failures create at once.

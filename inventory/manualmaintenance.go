@@ -51,3 +51,25 @@ func (s *State) WorkStoppedBy(p *Pool) (stopper *Pool) {
 
 // releaseSource returns the name of the pool that this one is linked to, or else its own.
 func (p *Pool) releaseSource() string { return cmp.Or(p.Template.Source(), p.Name) }
+
+// IsStopped reports whether maintenance keeps this worker pool at zero droplets.
+func (p *Pool) IsStopped() bool { return p.StoppedSize != nil }
+
+// WithoutStop returns the pool with the size that it has outside maintenance. It is a copy only if the pool is stopped.
+func (p *Pool) WithoutStop() *Pool {
+	if !p.IsStopped() {
+		return p
+	}
+	resumed := *p
+	resumed.Desired = min(max(*p.StoppedSize, p.Min), p.Max)
+	resumed.StoppedSize = nil
+	return &resumed
+}
+
+// IsEndingMaintenance reports whether the leader ends the pool's manual maintenance as soon as its declared checks pass.
+func (p *Pool) IsEndingMaintenance() bool {
+	if p.ManualMaintenance == nil || p.CheckRun == nil {
+		return false
+	}
+	return p.CheckRun.IsPending && p.CheckRun.EndsMaintenance
+}

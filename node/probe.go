@@ -44,16 +44,16 @@ type Prober struct {
 }
 
 // Probe sends a GET request, and returns its failure, if any: 5xx, a redirect loop, a failed connection, a cut-off response, or silence
-// for as long as HAProxy would wait. Nothing is known about a TCP pool, a pool in maintenance or one whose rules let no request
-// pass, or if ctx ends first.
+// for as long as HAProxy would wait. Nothing is known about a TCP pool or one whose rules let no request pass, or if ctx ends first.
 //
 // It follows a few redirects, one after the other and always on the same droplet: only to the host that it requested or one that the pool
 // lists by name, and only if HAProxy would forward that URL to the pool. A redirect that it does not follow is a success.
 //
-// If the pool has rollout.checks, it requests those instead, one after the other, and its failure is a verdict.ChecksError.
+// If the pool has rollout.checks, it requests those instead, one after the other, and its failure is a verdict.ChecksError. Only those run
+// during maintenance, when the application may be down on purpose.
 func (p Prober) Probe(ctx context.Context, state *inventory.State, d *inventory.Droplet) (isKnown bool, failure error) {
 	pool := state.Pools.Get(d.Pool)
-	if pool == nil || pool.Backend.TCPPort != 0 || pool.IsInMaintenance() {
+	if pool == nil || pool.Backend.TCPPort != 0 {
 		return false, nil
 	}
 	address, backend, isReachable := p.serverOf(state, pool, d)
@@ -65,7 +65,7 @@ func (p Prober) Probe(ctx context.Context, state *inventory.State, d *inventory.
 		return p.runChecks(ctx, state, pool, address, &backend)
 	}
 	first, ok := p.chooseRequest(state, pool)
-	if !ok {
+	if !ok || pool.IsInMaintenance() {
 		return false, nil
 	}
 	err := p.visit(ctx, newRedirectChain(&first, pool, p.Base.Binds), address, &backend)

@@ -51,7 +51,7 @@ func (c *controller) plan(v control.View) control.Plan {
 	var later []control.Group // what can wait for the changes
 	for _, record := range s.SortedPools() {
 		var decided *pool
-		if record.Autoscaling.IsActive() {
+		if isAutoscaled(record) {
 			p := c.pools[record.Name]
 			if p == nil {
 				p = newPool(s.Autoscalers.Get(record.Name), v.Now)
@@ -81,10 +81,15 @@ func (c *controller) plan(v control.View) control.Plan {
 	return plan
 }
 
+// isAutoscaled reports whether a pool's size follows its load now.
+func isAutoscaled(record *inventory.Pool) bool {
+	return record.Autoscaling.IsActive() && !record.IsStopped()
+}
+
 // forget drops what is known of pools that do not follow their load any more.
 func (c *controller) forget(s *inventory.State) {
 	for name := range c.pools {
-		if record := s.Pools.Get(name); record == nil || !record.Autoscaling.IsActive() {
+		if record := s.Pools.Get(name); record == nil || !isAutoscaled(record) {
 			delete(c.pools, name)
 			c.Metrics.remove(name)
 		}

@@ -176,7 +176,7 @@ func TestMaintenanceOfLinkedPools(t *testing.T) {
 
 		whole := d.operatorToken("whole", "web", "admin", "queue")
 		d.expect(0, "keep running (worker pool queue", "maintenance", "on", "web", whole)
-		for _, want := range []string{"job report of web", "docs/databases.md#move-the-database", "the linked pool admin keeps serving"} {
+		for _, want := range []string{"job report of web", "add --stop-work", "the linked pool admin keeps serving"} {
 			d.expect(0, want, "maintenance", "on", "web", whole)
 		}
 		time.Sleep(10 * time.Minute)

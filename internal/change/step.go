@@ -52,6 +52,7 @@ const (
 
 	MaintenanceOn  Kind = "maintenance-on"  // every HAProxy has the pool's manual maintenance
 	MaintenanceOff Kind = "maintenance-off" // no HAProxy has it
+	Work           Kind = "work"            // the workers and jobs of the pool's group have stopped or resumed, as its maintenance says
 )
 
 // FollowsRollout reports whether the kind is one of those that follow a rollout.
@@ -93,7 +94,7 @@ type Step struct {
 	WatchesRequests bool `json:"watches_requests,omitempty"`
 	// AwaitsFirstRelease marks an Apply that also waits for the verdict on the pool's first release.
 	AwaitsFirstRelease bool `json:"awaits_first_release,omitempty"`
-	// AwaitsChecks marks an Apply that also waits for the result of the pool's CheckRun.
+	// AwaitsChecks marks an Apply or a MaintenanceOff that also waits for the result of the pool's CheckRun.
 	AwaitsChecks bool `json:"awaits_checks,omitempty"`
 	// Before is set on the last step of a change that starts no release. It fails if the cluster then knows that the pool is failing.
 	Before *Baseline `json:"before,omitempty"`

@@ -15,15 +15,16 @@ import (
 const maintenanceKey = "manual_maintenance"
 
 type savedMaintenance struct {
-	Pool   string `json:"pool"`
-	Caller string `json:"caller"`
-	Time   string `json:"time"` // RFC 3339
+	Pool      string `json:"pool"`
+	Caller    string `json:"caller"`
+	Time      string `json:"time"` // RFC 3339
+	StopsWork bool   `json:"stops_work"`
 }
 
 // toProto leaves out an invalid time, which the server then rejects.
 func (m savedMaintenance) toProto() *pb.ManualMaintenance {
 	start, _ := time.Parse(time.RFC3339, m.Time)
-	return &pb.ManualMaintenance{Caller: m.Caller, StartTime: api.Timestamp(start)}
+	return &pb.ManualMaintenance{Caller: m.Caller, StartTime: api.Timestamp(start), StopsWork: m.StopsWork}
 }
 
 // takeMaintenance decodes maintenanceKey, and removes it from a document.
@@ -53,7 +54,11 @@ func (o *Objects) formatMaintenance() []byte {
 	data := []byte(maintenanceKey + ":\n")
 	for pool, m := range lists.ByKey(o.Maintenance) {
 		start := m.GetStartTime().AsTime().Format(time.RFC3339Nano)
-		data = fmt.Appendf(data, "  - {pool: %q, caller: %q, time: %q}\n", api.ID(pool), m.GetCaller(), start)
+		data = fmt.Appendf(data, "  - {pool: %q, caller: %q, time: %q", api.ID(pool), m.GetCaller(), start)
+		if m.GetStopsWork() {
+			data = append(data, ", stops_work: true"...)
+		}
+		data = append(data, "}\n"...)
 	}
 	return data
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,7 +20,10 @@ var databaseAddress = machine.HubAddress.String() + ":6379"
 // database is the job queue of testdata/containerapp's shop. It never hands out a job twice, so one that a worker abandons is lost.
 type database struct {
 	t       *testing.T
+	hub     *machinetest.Hub
+	server  *http.Server
 	waiting chan int
+	queries atomic.Int64
 
 	mu        sync.Mutex
 	passwords []string
@@ -29,20 +33,40 @@ type database struct {
 
 func startDatabase(t *testing.T, hub *machinetest.Hub, password string) *database {
 	t.Helper()
-	d := &database{t: t, waiting: make(chan int, 1<<20), passwords: []string{password}}
+	d := &database{t: t, hub: hub, waiting: make(chan int, 1<<20), passwords: []string{password}}
+	d.listen(databaseAddress)
+	return d
+}
+
+// move makes the data available at another address instead, and returns that.
+func (d *database) move() string {
+	d.t.Helper()
+	address := machine.HubAddress.String() + ":6380"
+	_ = d.server.Close()
+	d.listen(address)
+	return address
+}
+
+func (d *database) countQueries() int64 { return d.queries.Load() }
+
+func (d *database) listen(address string) {
+	d.t.Helper()
 	routes := http.NewServeMux()
 	routes.HandleFunc("/add", d.guard(d.add))
 	routes.HandleFunc("/take", d.guard(d.take))
 	routes.HandleFunc("/finish/{job}", d.finish) // an outage loses no job that has begun
 
-	listener, err := hub.Listen(t.Context(), "tcp4", databaseAddress)
+	listener, err := d.hub.Listen(d.t.Context(), "tcp4", address)
 	if err != nil {
-		t.Fatal(err)
+		d.t.Fatal(err)
 	}
-	server := &http.Server{ReadHeaderTimeout: time.Minute, Handler: routes}
+	server := &http.Server{ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		d.queries.Add(1)
+		routes.ServeHTTP(w, r)
+	})}
 	go func() { _ = server.Serve(listener) }()
-	t.Cleanup(func() { _ = server.Close() })
-	return d
+	d.t.Cleanup(func() { _ = server.Close() })
+	d.server = server
 }
 
 // accept replaces the valid passwords.

@@ -57,6 +57,7 @@ const firstPoolFile = `pools:
         release_command: [/app, migrate]
         registry: {username: ci, password_file: registry.token}
         secrets_file: secrets.env
+        jobs: [{name: digest, cron: "* * * * *", command: [/app, enqueue]}]
   - name: jobs
     worker: true
     min: 1
@@ -104,30 +105,6 @@ func (y *year) deployBadRelease() {
 func (y *year) deployGoodRelease() {
 	y.pipeline.typed("doproxy deploy web " + y.image("v2") + " --timeout 30m")
 	y.version = "v2"
-}
-
-// moveDatabase keeps visitors from writing to the database, whatever the pipeline does meanwhile.
-func (y *year) moveDatabase() {
-	y.typed("doproxy maintenance on web")
-	y.awaitStatusCode(http.StatusServiceUnavailable)
-	status, _ := y.try("doproxy status")
-	y.checkOutput(strings.ToLower(status), "maintenance")
-	y.database.awaitJobs() // the workers keep running
-	jobs := len(y.database.jobs())
-
-	y.checkExit(y.pipeline, 0, "doproxy apply -f pools.yml --yes --timeout 30m")
-	y.checkExit(y.pipeline, 8, "doproxy maintenance off web")
-	time.Sleep(2 * time.Second) // the end of maintenance would take up to a second to show
-	if got := y.get(y.address, "https://"+site, "").status; got != http.StatusServiceUnavailable {
-		y.failAtEndf("after the pipeline's commands: got the status %d, want 503", got)
-	}
-	if got := len(y.database.jobs()); got != jobs {
-		y.failAtEndf("got %d new jobs during maintenance, want none", got-jobs)
-	}
-
-	y.typed("doproxy maintenance off web")
-	y.awaitStatusCode(http.StatusOK)
-	y.settle()
 }
 
 func (y *year) rotatePassword() {

@@ -99,10 +99,8 @@ func TestFailedCheckLeavesTheWayBack(t *testing.T) {
 
 func TestNewCheckThatCannotRunFailsNothing(t *testing.T) {
 	const checks = ", rollout: {checks: [{path: /orders}]}"
-	inMaintenance := strings.NewReplacer("backend: {", "backend: {maintenance: {enabled: true}, ").Replace
 	for name, tc := range map[string]struct{ before, after, command, want string }{
 		"at zero":      {shop("desired: 1"), shop("desired: 0" + checks), "apply", "have not run"},
-		"maintenance":  {inMaintenance(shop("min: 2")), inMaintenance(shop(checksOrders)), "apply", "have not run"},
 		"guard: none":  {shop("min: 2"), shop("min: 2, rollout: {guard: none, checks: [{path: /orders}]}"), "apply", ""},
 		"--skip-guard": {shop("min: 2"), shop(checksOrders), "apply --skip-guard", ""},
 		"restore":      {shop("min: 2"), shop(checksOrders), "restore", ""},

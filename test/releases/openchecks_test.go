@@ -13,29 +13,27 @@ func withMaintenance(pool string) string {
 	return strings.Replace(pool, "backend: {", "backend: {maintenance: {enabled: true}, ", 1)
 }
 
-func TestEndOfMaintenanceRunsTheChecksThatCouldNotRun(t *testing.T) {
+func TestChecksRunDuringTheMaintenanceOfAFile(t *testing.T) {
 	for name, tc := range map[string]struct {
 		v2   dosim.Behaviour
 		exit int
 		want string
-	}{"broken": {failsBesideHome, 4, "fails a declared check"}, "good": {works, 0, "the declared checks passed"}} {
+	}{"broken": {failsBesideHome, 5, "/orders"}, "good": {works, 0, "the declared checks passed"}} {
 		t.Run(name, func(t *testing.T) {
 			run(t, checking("/orders"), func(s site) {
 				s.script("shop", "v2", tc.v2)
 				next := withVersion(checking("/orders"), "v2")
 				s.expect(0, s.applying(withMaintenance(checking("/orders"))))
-				s.expect(0, s.applying(withMaintenance(next)), "unverified")
-
-				s.expect(tc.exit, s.applying(next)+" --require-verified", tc.want)
+				s.expect(tc.exit, s.applying(withMaintenance(next))+" --require-verified", tc.want)
 			})
 		})
 	}
 }
 
 //test:tier core
-func TestEndOfMaintenanceRunsTheChecksOfAFirstRelease(t *testing.T) {
+func TestChecksOfAFirstReleaseRunDuringMaintenance(t *testing.T) {
 	runEmpty(t, 1, failsBesideHome, func(s site) {
-		s.expect(0, s.applying(withMaintenance(checking("/orders"))))
+		s.expect(4, s.applying(withMaintenance(checking("/orders"))), "fails a declared check")
 		s.expect(4, s.applying(checking("/orders")), "fails a declared check")
 	})
 }

@@ -63,7 +63,7 @@ func TestMaintenanceOffRunsTheChecksUntilTheyPass(t *testing.T) {
 		s.expect(0, "maintenance on shop")
 		s.script("shop", "v1", failsAll) // as after a migration by hand
 		for range 2 {
-			s.wantWithout(s.expect(4, "maintenance off shop", "fails a declared check"), "Success")
+			s.wantWithout(s.expect(4, "maintenance off shop", "its declared checks did not pass"), "Success")
 		}
 
 		s.script("shop", "v1", works)

@@ -29,15 +29,19 @@ backend.maintenance sets the page, and the addresses that still reach the applic
 Only doproxy maintenance off ends it: files, rollbacks, restarts and restores do not.
 If the pool is already in maintenance, that stays with the caller who began it.
 
-Workers and scheduled jobs keep running. The manual has the steps that stop them:
-
-    doproxy help docs/databases.md#move-the-database`,
-		Example: "  doproxy maintenance on web",
+Workers and scheduled jobs keep running, unless you add --stop-work. Linked workers then
+finish their jobs and are deleted, and scheduled runs are skipped. The command waits until
+nothing runs. Deploys and their migrations still work.`,
+		Example: "  doproxy maintenance on web\n  doproxy maintenance on web --stop-work   # before you copy a database",
 	}
 	off := &cobra.Command{
 		Use: "off POOL", Short: "End the maintenance that a command began",
 		Long: `End the maintenance that doproxy maintenance on began, and wait until the load balancers
-have the change. Only an admin can end another caller's maintenance.
+have the change. Only an admin can end another caller's maintenance. Workers that
+--stop-work has stopped return to their size, and schedules resume.
+
+The maintenance continues if the pool's declared checks fail, or if a secret that was set
+meanwhile has not finished rolling out or was rolled back. --skip-guard overrides that.
 
 The command never changes backend.maintenance.enabled. While that key is true, clients
 still get the maintenance page.`,
@@ -49,13 +53,20 @@ still get the maintenance page.`,
 
 // withMaintenanceRun adds the flags and the action that on and off share.
 func withMaintenanceRun(c *session.CLI, cmd *cobra.Command, enables bool) *cobra.Command {
-	var dryRun bool
+	var dryRun, stopsWork, skipsGuard bool
 	var id string
 	wait := command.WaitFlags(cmd)
 	command.DryRunFlag(cmd, &dryRun, "show the effect")
 	command.RequestIDFlag(cmd, &id)
+	if enables {
+		cmd.Flags().BoolVar(&stopsWork, "stop-work", false, "also stop scheduled jobs and linked workers")
+	} else {
+		cmd.Flags().BoolVar(&skipsGuard, "skip-guard", false, "open the site without checking it or its secrets")
+	}
 	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
-		req := &doproxyv1.SetMaintenanceRequest{Name: output.PoolName(args[0]), Enabled: &enables, ValidateOnly: dryRun, RequestId: id}
+		req := &doproxyv1.SetMaintenanceRequest{
+			Name: output.PoolName(args[0]), Enabled: &enables, ValidateOnly: dryRun, RequestId: id, StopWork: stopsWork, SkipGuard: skipsGuard,
+		}
 		if id == "" && !dryRun {
 			req.RequestId = session.NewRequestID()
 		}
@@ -112,14 +123,23 @@ func describeMaintenance(req *doproxyv1.SetMaintenanceRequest, res *doproxyv1.Se
 	origin := fmt.Sprintf("begun by %s at %s", manual.GetCaller(), view.Stamp(manual.GetStartTime()))
 	isOn := req.GetEnabled()
 	switch {
+	case req.GetStopWork() && hasWaited:
+		return fmt.Sprintf("Success: %s serves its maintenance page, and its scheduled jobs and linked workers have stopped. "+
+			"To end that, run `doproxy maintenance off %[1]s`.", name)
 	case !res.GetChanged() && isOn:
 		return fmt.Sprintf("%s is already in maintenance, %s.", name, origin)
 	case !res.GetChanged():
 		return name + " has no maintenance that a command began."
+	case req.GetValidateOnly() && req.GetStopWork():
+		return "Would put " + name + " into maintenance, and stop its scheduled jobs and linked workers."
 	case req.GetValidateOnly() && isOn:
 		return "Would begin the maintenance of " + name + "."
+	case req.GetValidateOnly() && manual != nil:
+		return "Would end the manual maintenance of " + name + " if its declared checks pass."
 	case req.GetValidateOnly():
 		return "Would end the manual maintenance of " + name + "."
+	case !isOn && manual != nil:
+		return name + ": the maintenance ends if its declared checks pass. See `doproxy status " + name + "`."
 	case !hasWaited:
 		return name + ": the request is stored, and the load balancers are applying it."
 	case isOn:

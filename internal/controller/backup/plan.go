@@ -20,7 +20,7 @@ func digestOf(st *inventory.State) string {
 			parts["maintenance "+p.Name] = p.ManualMaintenance
 		}
 		if !p.Autoscaling.ChangesSize() {
-			parts["size "+p.Name] = p.Desired
+			parts["size "+p.Name] = p.WithoutStop().Desired
 		}
 	}
 	for t := range st.Tokens.Values() {

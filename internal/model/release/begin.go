@@ -49,8 +49,10 @@ type Intent struct {
 // ends then. An intent that leaves the template as it is joins that rollout instead.
 func Begin(st *inventory.State, in Intent, now time.Time) Writes {
 	current := st.Pools.Get(in.Pool.Name)
+	in.Pool = in.Pool.WithoutStop()
 	next, origin := resolve(st, in)
 	prepare(st, in.Kind, next, now)
+	next = WithWorkStop(st, next)
 
 	s := start{origin: origin, st: st, intent: in, now: now, current: current, next: next, last: CurrentRollout(st, current)}
 	next.FirstRelease = s.firstRelease()

@@ -29,10 +29,9 @@ func (s start) hasCheckRun() bool {
 	return isJudgedAsFirst(s.next, s.intent) && s.intent.Kind != Restore && !IsFirstPending(s.next)
 }
 
-// CheckRunAfterMaintenance returns the CheckRun of a pool whose manual maintenance has just ended. All its checks become pending, because
-// the work during maintenance may have broken what passed before.
-func CheckRunAfterMaintenance(st *inventory.State, p *inventory.Pool) *inventory.CheckRun {
-	if !isJudgedAsFirst(p, Intent{}) || IsFirstPending(p) || serving.IsInMaintenance(p) {
+// RepeatedCheckRun returns the CheckRun of a pool with all its checks pending, unless it has no such runs.
+func RepeatedCheckRun(st *inventory.State, p *inventory.Pool) *inventory.CheckRun {
+	if !isJudgedAsFirst(p, Intent{}) || IsFirstPending(p) {
 		return p.CheckRun
 	}
 	return unlessEmpty(inventory.CheckRun{Generation: CurrentRollout(st, p).Generation, Untried: checkPaths(p), IsPending: true})
@@ -51,11 +50,9 @@ func (s start) checkRunDuringRollout() *inventory.CheckRun {
 
 	run := s.openChecks()
 	run.IsPending = false
-	switch {
-	case s.intent.Kind == Revert: // the rejected change has set them, and they stay
+	run.EndsMaintenance = false
+	if s.intent.Kind == Revert { // the rejected change has set them, and they stay
 		run.Untried = keepDeclared(s.next, slices.Concat(run.Untried, s.last.NewChecks))
-	case !s.isRollback() && serving.IsInMaintenance(s.next): // the rollout cannot run them
-		run.Untried = checkPaths(s.next)
 	}
 	return unlessEmpty(run)
 }
@@ -74,6 +71,7 @@ func (s start) openChecks() (run inventory.CheckRun) {
 	}
 
 	run.Generation = s.last.Generation
+	run.EndsMaintenance = s.current.IsEndingMaintenance()
 	run.Untried = keepDeclared(s.next, run.Untried)
 	run.Failing = keepDeclared(s.next, run.Failing)
 	return run
@@ -114,7 +112,11 @@ func hasPassed(result *inventory.GuardResult) bool {
 func IsCheckRunPending(p *inventory.Pool) bool { return p.CheckRun != nil && p.CheckRun.IsPending }
 
 // IsCheckRunDue reports whether the leader works on that result, which takes a pool that serves and has no other change in progress.
+// The end of maintenance waits for neither.
 func IsCheckRunDue(st *inventory.State, p *inventory.Pool) bool {
+	if p.IsEndingMaintenance() {
+		return true
+	}
 	if !IsCheckRunPending(p) || !serving.IsHealthy(st, p.Name) {
 		return false
 	}

@@ -65,7 +65,13 @@ func (w *CheckWatch) Advance(st *inventory.State, p *inventory.Pool, now time.Ti
 	next := *p
 	next.CheckRun = concludeRun(*p.CheckRun, result, e.Probes.Failure, excused)
 	next.CheckRun.Generation = CurrentRollout(st, p).Generation
-	return FirstStep{Writes: Writes{Pool: &next, Rollout: verifyRollout(st, &next)}}
+
+	writes := Writes{Pool: &next}
+	if p.IsEndingMaintenance() && hasPassed(next.CheckRun.Result) {
+		writes = EndMaintenance(&next, now)
+	}
+	writes.Rollout = verifyRollout(st, &next)
+	return FirstStep{Writes: writes}
 }
 
 // lastServed returns when the last of a pool's droplets began to serve.
@@ -85,7 +91,8 @@ func verifyRollout(st *inventory.State, p *inventory.Pool) *inventory.Rollout {
 		return nil
 	}
 	hadNoEvidence := stored.Guard.Verdict == inventory.VerdictInconclusive && stored.Guard.Basis == ""
-	if !hadNoEvidence && !StaysWithFailedChecks(st, p) {
+	isOpen := hadNoEvidence || StaysWithFailedChecks(st, p)
+	if !isOpen || IsInProgress(stored) {
 		return nil
 	}
 
@@ -118,10 +125,11 @@ func requireOnly(paths []string, results []probing.Result) (counted []probing.Re
 // concludeRun returns a run with its result. failure and excused are the last failures of its required and its other checks, or nil.
 func concludeRun(run inventory.CheckRun, result judge.Result, failure, excused error) *inventory.CheckRun {
 	run.IsPending = false
+	run.EndsMaintenance = false
 	run.Result = &inventory.GuardResult{Verdict: inventory.VerdictPassed, Basis: result.Basis, Message: result.Message}
 	if result.Basis == "" {
 		run.Result.Verdict = inventory.VerdictInconclusive
-		run.Result.Message = "the declared checks have not run, because the pool cannot be probed, as in maintenance mode"
+		run.Result.Message = "the declared checks have not run, because no droplet could be probed"
 		return &run
 	}
 

@@ -167,7 +167,7 @@ func firstTargets(st *inventory.State, p *inventory.Pool) []*inventory.Droplet {
 
 // concludeFirst returns the writes of a verdict.
 func concludeFirst(st *inventory.State, p *inventory.Pool, result judge.Result) (w Writes) {
-	if result.Basis == "" { // it could not be probed, as in maintenance, and nothing has failed
+	if result.Basis == "" { // it could not be probed, and nothing has failed
 		next := withFirstRelease(p, nil)
 		next.CheckRun = unlessEmpty(inventory.CheckRun{Generation: CurrentRollout(st, p).Generation, Untried: checkPaths(p)})
 		return Writes{Pool: next}

@@ -21,10 +21,22 @@ import (
 //  4. If the release is bad in any pool until then, the source rolls back, and the others follow that too. No pool is rolled back for an
 //     outage, or for a linked pool if clients would fare worse.
 
+// Group returns the pools that share a pool's release, including itself. The source is the first, if it exists.
+func Group(st *inventory.State, p *inventory.Pool) []*inventory.Pool {
+	name := cmp.Or(p.Template.Source(), p.Name)
+	if source := st.Pools.Get(name); source != nil {
+		return append([]*inventory.Pool{source}, Linked(st, name)...)
+	}
+	return Linked(st, name)
+}
+
 // Follow returns a pool's next step toward one release in its group. The writes are empty if none is due.
 func Follow(st *inventory.State, p *inventory.Pool, now time.Time) Writes {
 	if source := st.Pools.Get(p.Template.Source()); IsBehind(p, source) {
 		return followSource(st, p, source, now)
+	}
+	if w := followWorkStop(st, p); !w.IsEmpty() {
+		return w
 	}
 	if target, failed := GroupFailure(st, p); failed != nil {
 		message := groupFailurePrefix + failed.Pool + ", " + failed.Failure

@@ -750,7 +750,12 @@ type SetMaintenanceRequest struct {
 	// Optional idempotency key, valid for one hour. See ScalePoolRequest.request_id.
 	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// Dry run: validate the request and return the result without changing anything.
-	ValidateOnly  bool `protobuf:"varint,4,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	ValidateOnly bool `protobuf:"varint,4,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	// With enabled: also stop the scheduled jobs and the workers of all pools that share this pool's release, until the maintenance ends.
+	// A stopped worker pool has no droplets, and keeps its desired size.
+	StopWork bool `protobuf:"varint,5,opt,name=stop_work,json=stopWork,proto3" json:"stop_work,omitempty"`
+	// Without enabled: end the maintenance without the declared checks, and even if a secret has not rolled out.
+	SkipGuard     bool `protobuf:"varint,6,opt,name=skip_guard,json=skipGuard,proto3" json:"skip_guard,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -809,6 +814,20 @@ func (x *SetMaintenanceRequest) GetRequestId() string {
 func (x *SetMaintenanceRequest) GetValidateOnly() bool {
 	if x != nil {
 		return x.ValidateOnly
+	}
+	return false
+}
+
+func (x *SetMaintenanceRequest) GetStopWork() bool {
+	if x != nil {
+		return x.StopWork
+	}
+	return false
+}
+
+func (x *SetMaintenanceRequest) GetSkipGuard() bool {
+	if x != nil {
+		return x.SkipGuard
 	}
 	return false
 }
@@ -1202,14 +1221,17 @@ const file_doproxy_v1_pool_service_proto_rawDesc = "" +
 	"\x15RebalancePoolResponse\x12$\n" +
 	"\x04pool\x18\x01 \x01(\v2\x10.doproxy.v1.PoolR\x04pool\x120\n" +
 	"\bforecast\x18\x02 \x01(\v2\x14.doproxy.v1.ForecastR\bforecast\x12\x1c\n" +
-	"\toperation\x18\x03 \x01(\tR\toperation\"\xbf\x01\n" +
+	"\toperation\x18\x03 \x01(\tR\toperation\"\x85\x02\n" +
 	"\x15SetMaintenanceRequest\x12(\n" +
 	"\x04name\x18\x01 \x01(\tB\x14\xe0A\x02\xfaA\x0e\n" +
 	"\fdoproxy/PoolR\x04name\x12\"\n" +
 	"\aenabled\x18\x02 \x01(\bB\x03\xe0A\x02H\x00R\aenabled\x88\x01\x01\x12\"\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tB\x03\xe0A\x01R\trequestId\x12(\n" +
-	"\rvalidate_only\x18\x04 \x01(\bB\x03\xe0A\x01R\fvalidateOnlyB\n" +
+	"\rvalidate_only\x18\x04 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12 \n" +
+	"\tstop_work\x18\x05 \x01(\bB\x03\xe0A\x01R\bstopWork\x12\"\n" +
+	"\n" +
+	"skip_guard\x18\x06 \x01(\bB\x03\xe0A\x01R\tskipGuardB\n" +
 	"\n" +
 	"\b_enabled\"\x8c\x01\n" +
 	"\x16SetMaintenanceResponse\x12$\n" +

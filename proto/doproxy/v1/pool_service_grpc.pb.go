@@ -59,6 +59,7 @@ type PoolServiceClient interface {
 	// Begins or ends maintenance: clients get the pool's maintenance page. It is independent of
 	// backend.maintenance.enabled, and no change to the pool's specification ends it. The caller's
 	// role must cover every linked pool, and only an admin can end another caller's maintenance.
+	// A pool with declared checks stays in maintenance until they pass, which the operation waits for.
 	// Returns once the request is stored, or INVALID_ARGUMENT for a worker or TCP pool.
 	SetMaintenance(ctx context.Context, in *SetMaintenanceRequest, opts ...grpc.CallOption) (*SetMaintenanceResponse, error)
 	// Returns a pool's recent autoscaling decisions and their inputs. Returns FAILED_PRECONDITION if
@@ -216,6 +217,7 @@ type PoolServiceServer interface {
 	// Begins or ends maintenance: clients get the pool's maintenance page. It is independent of
 	// backend.maintenance.enabled, and no change to the pool's specification ends it. The caller's
 	// role must cover every linked pool, and only an admin can end another caller's maintenance.
+	// A pool with declared checks stays in maintenance until they pass, which the operation waits for.
 	// Returns once the request is stored, or INVALID_ARGUMENT for a worker or TCP pool.
 	SetMaintenance(context.Context, *SetMaintenanceRequest) (*SetMaintenanceResponse, error)
 	// Returns a pool's recent autoscaling decisions and their inputs. Returns FAILED_PRECONDITION if

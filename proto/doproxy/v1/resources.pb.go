@@ -737,7 +737,9 @@ type ManualMaintenance struct {
 	// Who began it, such as "token:ci".
 	Caller string `protobuf:"bytes,1,opt,name=caller,proto3" json:"caller,omitempty"`
 	// When it began.
-	StartTime     *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
+	StartTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
+	// Whether it also stops the scheduled jobs and the workers of all pools that share this pool's release.
+	StopsWork     bool `protobuf:"varint,3,opt,name=stops_work,json=stopsWork,proto3" json:"stops_work,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -784,6 +786,13 @@ func (x *ManualMaintenance) GetStartTime() *timestamppb.Timestamp {
 		return x.StartTime
 	}
 	return nil
+}
+
+func (x *ManualMaintenance) GetStopsWork() bool {
+	if x != nil {
+		return x.StopsWork
+	}
+	return false
 }
 
 // Selects existing servers, which doproxy never creates, changes or deletes.
@@ -7700,11 +7709,13 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x1a_steady_cost_hourly_microsB\f\n" +
 	"\n" +
 	"_diagnosisB\x06\n" +
-	"\x04_url\"f\n" +
+	"\x04_url\"\x85\x01\n" +
 	"\x11ManualMaintenance\x12\x16\n" +
 	"\x06caller\x18\x01 \x01(\tR\x06caller\x129\n" +
 	"\n" +
-	"start_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\"G\n" +
+	"start_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x12\x1d\n" +
+	"\n" +
+	"stops_work\x18\x03 \x01(\bR\tstopsWork\"G\n" +
 	"\vPoolMembers\x12\x15\n" +
 	"\x03tag\x18\x01 \x01(\tB\x03\xe0A\x01R\x03tag\x12!\n" +
 	"\taddresses\x18\x02 \x03(\tB\x03\xe0A\x01R\taddresses\"\xef\x01\n" +

@@ -37,6 +37,8 @@ func OfTraffic(st *inventory.State, p *inventory.Pool, now time.Time) *inventory
 	switch {
 	case p.IsInMaintenance():
 		return new(ofMaintenance(p))
+	case p.IsStopped():
+		return ofStoppedWorkers(st, p)
 	case serving == 0 && p.Desired == 0 && p.Members == nil:
 		if isFailing && !p.StartsOnDemand() {
 			return found(inventory.EventPoolEmpty, "clients get errors. The pool is scaled to zero", "`doproxy scale "+p.Name+"=1`")
@@ -80,7 +82,22 @@ func ofMaintenance(p *inventory.Pool) inventory.Condition {
 	if p.Backend.EnablesMaintenance() {
 		fix += ", and " + unsetKey
 	}
-	return ofPool(inventory.EventPoolMaintenance, p.Name, manual.Since, message+". Maintenance was "+manual.String(), fix)
+	text := message
+	if manual.StopsWork {
+		text += ", and scheduled jobs and linked workers are stopped"
+	}
+	return ofPool(inventory.EventPoolMaintenance, p.Name, manual.Since, text+". Maintenance was "+manual.String(), fix)
+}
+
+// ofStoppedWorkers returns the condition of a stopped worker pool, or nil if it is about to resume.
+func ofStoppedWorkers(st *inventory.State, p *inventory.Pool) *inventory.Condition {
+	stopper := st.WorkStoppedBy(p)
+	if stopper == nil {
+		return nil
+	}
+	message := "its workers are stopped for the maintenance of pool " + stopper.Name
+	fix := "`doproxy maintenance off " + stopper.Name + "`"
+	return new(ofPool(inventory.EventPoolMaintenance, p.Name, stopper.ManualMaintenance.Since, message, fix))
 }
 
 // describeWorkers returns the condition of a worker pool that has unhealthy droplets, or none that serves.

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
@@ -40,6 +41,17 @@ func (w *PoolRequest) withRestoredMaintenance(ctx context.Context, p *inventory.
 		return nil, err
 	}
 	next := *p
-	next.ManualMaintenance = &inventory.ManualMaintenance{By: w.maintenance.GetCaller(), Since: since}
+	next.ManualMaintenance = &inventory.ManualMaintenance{By: w.maintenance.GetCaller(), Since: since, StopsWork: w.maintenance.GetStopsWork()}
 	return &next, nil
+}
+
+// withWorkStop returns a new pool without droplets if maintenance stops it, also that of a pool which the same request restores.
+func (w *PoolRequest) withWorkStop(st *inventory.State, p *inventory.Pool) *inventory.Pool {
+	after := *st
+	for _, planned := range w.Planned {
+		if planned.ManualMaintenance != nil {
+			after.Pools.Set(planned.Name, planned)
+		}
+	}
+	return release.WithWorkStop(&after, p)
 }

@@ -193,7 +193,7 @@ func (e *Editor) PlanPool(ctx context.Context, st *inventory.State, asked *PoolR
 func (e *Editor) updatePool(ctx context.Context, st *inventory.State, p *inventory.Pool, w *PoolRequest, tx *inventory.Txn) (
 	*inventory.Pool, error,
 ) {
-	next, err := changedPool(st, p, w)
+	next, err := changedPool(st, p.WithoutStop(), w)
 	if err != nil {
 		return nil, err
 	}
@@ -301,7 +301,7 @@ func (e *Editor) newPool(ctx context.Context, st *inventory.State, w *PoolReques
 	next.FirstRelease = release.BeginFirst(release.Intent{Kind: w.Kind, Pool: next, SkipsGuard: w.SkipsGuard})
 	next.SetBy = releaser.SetByAfter(ctx, nil, next)
 	w.Result.AddTo(next)
-	next, err := w.withRestoredMaintenance(ctx, next)
+	next, err := w.withRestoredMaintenance(ctx, w.withWorkStop(st, next))
 	if err != nil {
 		return nil, err
 	}

@@ -20,7 +20,7 @@ const SourceRequest = "request"
 // SetOverride replaces a source's override and resizes the pool if necessary, without waiting for the autoscaler. It modifies next.
 func SetOverride(st *inventory.State, next *inventory.Pool, o inventory.SizeOverride) {
 	next.Overrides = append(WithoutOverride(next.Overrides, o.Source), o)
-	if size := min(o.Size, next.Max); o.IsFixed || size > next.Desired {
+	if size := min(o.Size, next.Max); !next.IsStopped() && (o.IsFixed || size > next.Desired) {
 		next.UnboundedSize = new(next.SizeWithoutBounds())
 		setDesired(next, max(size, next.Min))
 	}
@@ -58,6 +58,9 @@ type Hold struct {
 
 // Resize returns a copy of the pool with a desired size of n.
 func Resize(st *inventory.State, p *inventory.Pool, n int64) (*inventory.Pool, error) {
+	if p.IsStopped() {
+		return nil, apierror.WorkStopped(p, cmp.Or(st.WorkStoppedBy(p), p))
+	}
 	if n < int64(p.Min) || n > int64(p.Max) {
 		return nil, apierror.OutOfBounds(p, n)
 	}

@@ -22,14 +22,19 @@ func (s *Service) maintenanceStep(step change.Step) operation {
 		title = "Beginning the maintenance of " + step.Pool
 	}
 
-	var end time.Time
+	var checksStart, end time.Time
 	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
 		p, err := s.Store.FindPool(st, step.Pool, "")
 		if err != nil {
 			return nil, time.Time{}, err
 		}
 		m := inProgress(api.PoolName(p.Name), title)
-		if isOn := p.ManualMaintenance != nil; isOn != begins {
+		isOn := p.ManualMaintenance != nil
+		if isOn && step.AwaitsChecks {
+			checksStart = cmp.Or(checksStart, now)
+			return awaitOpening(p, checksStart, now)
+		}
+		if isOn != begins {
 			return m, time.Time{}, api.WithOutcome(change.Failed("a later request has reversed this one", fix), api.OutcomeSuperseded)
 		}
 
@@ -48,6 +53,26 @@ func (s *Service) maintenanceStep(step change.Step) operation {
 		m.State = pb.Operation_STATE_SUCCEEDED
 		return m, time.Time{}, nil
 	}
+}
+
+// awaitOpening returns the operation of a request to end maintenance while that is still on. It has waited for the checks since start.
+func awaitOpening(p *inventory.Pool, start, now time.Time) (*pb.Operation, time.Time, error) {
+	if p.IsEndingMaintenance() {
+		return describeCheckWait(p, start, now)
+	}
+
+	m := inProgress(api.PoolName(p.Name), "Running the checks of "+p.Name)
+	off := "`doproxy maintenance off " + p.Name + "`"
+	run := p.CheckRun
+	if run == nil || run.Result == nil || run.Result.Verdict == inventory.VerdictPassed {
+		why := "pool " + p.Name + " stays in maintenance, because a later request has interrupted its checks"
+		return m, time.Time{}, api.WithOutcome(change.Failed(why, "see `doproxy status`, then repeat "+off), api.OutcomeSuperseded)
+	}
+
+	m.Evidence = []*pb.Evidence{view.GuardEvidence(p.Name, run.Result)}
+	why := "pool " + p.Name + " stays in maintenance, because its declared checks did not pass: " + run.Result.Message
+	fix := "see `doproxy logs --app --pool " + p.Name + "`, fix the cause, and repeat " + off + "; to open the site anyway, add --skip-guard"
+	return m, time.Time{}, api.WithOutcome(api.OperationStopped(api.PoolName(p.Name), why, fix), api.OutcomeFailing)
 }
 
 // withReleaseWatch judges the first requests after maintenance, if a release was deployed during it, when nothing could test that.

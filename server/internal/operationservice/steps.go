@@ -41,6 +41,8 @@ func (s *Service) stepOperation(step change.Step, begun inventory.Revision) oper
 		return s.poolStep(step)
 	case change.MaintenanceOn, change.MaintenanceOff:
 		return withCheckRun(step, s.withReleaseWatch(step, s.maintenanceStep(step)))
+	case change.Work:
+		return s.workStep(step.Pool)
 	case change.Failure:
 		return constant(nil, change.Failed(step.Subject, "see `doproxy status`"))
 	case change.Verdict:

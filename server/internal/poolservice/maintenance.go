@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/change"
@@ -27,8 +26,12 @@ func (s *Service) SetMaintenance(ctx context.Context, req *pb.SetMaintenanceRequ
 	if err != nil {
 		return nil, err
 	}
-	if req.Enabled == nil {
-		return nil, api.Invalid("enabled", "", "is missing: set it to true to begin maintenance, or to false to end it")
+	var v api.Violations
+	v.Check(req.Enabled != nil, "enabled", "", "is missing: set it to true to begin maintenance, or to false to end it")
+	v.Check(req.GetEnabled() || !req.GetStopWork(), "stop_work", true, "has no effect unless enabled is true: omit it")
+	v.Check(!req.GetEnabled() || !req.GetSkipGuard(), "skip_guard", true, "has no effect unless enabled is false: omit it")
+	if err := v.Err(); err != nil {
+		return nil, err
 	}
 
 	caller := auth.FromContext(ctx)
@@ -41,15 +44,16 @@ func (s *Service) SetMaintenance(ctx context.Context, req *pb.SetMaintenanceRequ
 			return maintenanceDecision{}, err
 		}
 		if req.GetEnabled() {
-			return s.beginMaintenance(st, p, &caller)
+			return s.beginMaintenance(st, p, &caller, req)
 		}
-		return s.endMaintenance(st, p, &caller)
+		return s.endMaintenance(st, p, &caller, req)
 	})
 	return out.Result, err
 }
 
-// beginMaintenance leaves maintenance that has already begun with its caller.
-func (s *Service) beginMaintenance(st *inventory.State, p *inventory.Pool, caller *auth.Identity) (d maintenanceDecision, err error) {
+// beginMaintenance leaves maintenance that has already begun with its caller, and work that is stopped stays so.
+func (s *Service) beginMaintenance(st *inventory.State, p *inventory.Pool, caller *auth.Identity, req *pb.SetMaintenanceRequest,
+) (d maintenanceDecision, err error) {
 	if err := checkHasPage(p); err != nil {
 		return d, err
 	}
@@ -57,23 +61,48 @@ func (s *Service) beginMaintenance(st *inventory.State, p *inventory.Pool, calle
 		return d, api.Invalid("pool", p.Name, "is still a TCP pool on some load balancers: wait until its backend change is complete")
 	}
 
-	next := *p
-	if p.ManualMaintenance == nil {
-		next.ManualMaintenance = &inventory.ManualMaintenance{By: caller.Name, Since: timing.StampNow()}
-		d.Event = &inventory.Event{Type: condition.PoolMaintenanceOn, Pool: p.Name, Message: "maintenance began, by request",
-			Fix: "`doproxy maintenance off " + p.Name + "` ends it"}
-	} else if err := s.checkKnownToAll(st, p); err != nil {
+	next, message := withMaintenance(p, caller.Name, req.GetStopWork())
+	if err := s.checkKnownToAll(st, next); err != nil {
 		return d, err
 	}
+	if message != "" {
+		d.Event = &inventory.Event{Type: condition.PoolMaintenanceOn, Pool: p.Name, Message: message + ", by request",
+			Fix: "`doproxy maintenance off " + p.Name + "` ends it"}
+	}
 
-	s.Store.PutPool(&d.Txn, p, &next)
-	d.Operation = txn.Awaiting(change.Step{Kind: change.MaintenanceOn, Pool: p.Name})
-	d.Result = &pb.SetMaintenanceResponse{Pool: view.PoolSummary(st, &next), Changed: d.Event != nil}
-	d.Result.Notes = slices.Concat(noteOwner(&next, caller.Name), noteAllowed(p), noteStillRunning(st, p), noteUnresponsive(st))
+	steps := []change.Step{{Kind: change.MaintenanceOn, Pool: p.Name}}
+	if req.GetStopWork() {
+		steps = append(steps, change.Step{Kind: change.Work, Pool: p.Name})
+	}
+	s.Store.PutPool(&d.Txn, p, next)
+	d.Operation = txn.Awaiting(steps...)
+	d.Result = &pb.SetMaintenanceResponse{Pool: view.PoolSummary(st, next), Changed: d.Event != nil}
+	d.Result.Notes = slices.Concat(noteOwner(next, caller.Name), noteAllowed(p), noteLinked(st, p), noteWork(st, next, caller),
+		noteUnresponsive(st))
 	return d, nil
 }
 
-// checkKnownToAll rejects a repeated request as it would the first one, if a node of an older version has joined since.
+// withMaintenance returns a pool after a request for maintenance, and what that has changed, or "". It withdraws a request to end it.
+func withMaintenance(p *inventory.Pool, caller string, stopsWork bool) (next *inventory.Pool, message string) {
+	next = new(*p)
+	if p.IsEndingMaintenance() {
+		next.CheckRun = new(*p.CheckRun)
+		next.CheckRun.EndsMaintenance = false
+		message = "maintenance continues"
+	}
+	if p.ManualMaintenance == nil {
+		next.ManualMaintenance = &inventory.ManualMaintenance{By: caller, Since: timing.StampNow()}
+		message = "maintenance began"
+	}
+	if stopsWork && !next.ManualMaintenance.StopsWork {
+		next.ManualMaintenance = new(*next.ManualMaintenance)
+		next.ManualMaintenance.StopsWork = true
+		message = cmp.Or(message, "maintenance continues") + ", and stops scheduled jobs and linked workers"
+	}
+	return next, message
+}
+
+// checkKnownToAll rejects maintenance that a node of an older version would ignore, even if it had begun before that node joined.
 func (s *Service) checkKnownToAll(st *inventory.State, p *inventory.Pool) error {
 	without := *p
 	without.ManualMaintenance = nil
@@ -85,50 +114,12 @@ func (s *Service) checkKnownToAll(st *inventory.State, p *inventory.Pool) error 
 	return s.Store.Check(&before, tx)
 }
 
-// endMaintenance never changes backend.maintenance.enabled.
-func (s *Service) endMaintenance(st *inventory.State, p *inventory.Pool, caller *auth.Identity) (d maintenanceDecision, err error) {
-	next := *p
-	step := change.Step{Kind: change.MaintenanceOff, Pool: p.Name, Before: change.UnknownBaseline()}
-	if manual := p.ManualMaintenance; manual != nil {
-		if err := caller.CheckMaintenanceOf(manual); err != nil {
-			return d, err
-		}
-		next.ManualMaintenance = nil
-		// No backup has a later start, even if the nodes' clocks differ.
-		next.MaintenanceEnded = timing.Later(timing.StampNow(), timing.Later(manual.Since, p.MaintenanceEnded))
-		step.WatchesRequests = isReleasedSince(st, p, manual.Since) && !next.IsInMaintenance()
-		d.Event = &inventory.Event{Type: condition.PoolMaintenanceOff, Pool: p.Name,
-			Message: "the maintenance " + manual.String() + " ended, by request"}
-	} else if err := checkHasPage(p); err != nil {
-		return d, err
-	}
-	if p.ManualMaintenance != nil || release.HasOpenChecks(p) { // a repeated request must not succeed while they fail
-		next.CheckRun = release.CheckRunAfterMaintenance(st, &next)
-		step.AwaitsChecks = release.IsCheckRunPending(&next) && !next.IsInMaintenance()
-	}
-
-	s.Store.PutPool(&d.Txn, p, &next)
-	d.Operation = txn.Awaiting(step)
-	d.Result = &pb.SetMaintenanceResponse{Pool: view.PoolSummary(st, &next), Changed: d.Event != nil, Notes: noteUnresponsive(st)}
-	if step.WatchesRequests {
-		d.Result.Notes = append(d.Result.Notes, fmt.Sprintf("no probe has tested generation %d, which was deployed during maintenance. "+
-			"If it fails, run %s", release.CurrentRollout(st, p).Generation, release.UndoCommand(st, p)))
-	}
-	return d, nil
-}
-
-// isReleasedSince reports whether a pool's current rollout began after a time.
-func isReleasedSince(st *inventory.State, p *inventory.Pool, since time.Time) bool {
-	r := st.Rollouts.Get(p.Name)
-	return r != nil && r.Generation > 1 && !r.Started.Before(since)
-}
-
 // checkHasPage returns an error for a pool that takes no HTTP requests.
 func checkHasPage(p *inventory.Pool) error {
 	switch {
 	case p.Worker:
-		return api.Invalid("pool", p.Name, "is a worker pool, which has no maintenance page: name the pool that takes the requests, or see "+
-			stopWorkGuide+" to stop workers")
+		return api.Invalid("pool", p.Name, "is a worker pool, which has no maintenance page: name the pool that takes the requests, and add "+
+			"--stop-work to stop the workers that are linked to it")
 	case p.Backend.TCPPort != 0:
 		return api.Invalid("pool", p.Name, fmt.Sprintf("is a TCP pool (backend.tcp_port is %d), which has no maintenance page: name an HTTP "+
 			"pool, or keep clients out with backend.access", p.Backend.TCPPort))
@@ -138,7 +129,5 @@ func checkHasPage(p *inventory.Pool) error {
 
 // linkedWith returns the other pools that share a pool's release: its source, and those that are linked to either.
 func linkedWith(st *inventory.State, p *inventory.Pool) []*inventory.Pool {
-	source := cmp.Or(p.Template.Source(), p.Name)
-	group := append([]*inventory.Pool{st.Pools.Get(source)}, release.Linked(st, source)...)
-	return slices.DeleteFunc(group, func(other *inventory.Pool) bool { return other == nil || other.Name == p.Name })
+	return slices.DeleteFunc(release.Group(st, p), func(other *inventory.Pool) bool { return other.Name == p.Name })
 }

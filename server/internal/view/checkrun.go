@@ -11,8 +11,8 @@ import (
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// withCheckRun makes the steps of a request wait for a pool's pending checks, if the request sets them, ends the maintenance that kept
-// them from running, or may repeat one that failed them. Any other request only gets a warning of their last failure.
+// withCheckRun makes the steps of a request wait for a pool's pending checks, if the request sets them, or may repeat one that failed
+// them. Any other request only gets a warning of their last failure.
 func withCheckRun(steps []change.Step, st *inventory.State, p *inventory.Pool, asked change.Request, res *pb.PoolChange) []change.Step {
 	if !release.IsCheckRunPending(p) {
 		return steps
@@ -22,8 +22,7 @@ func withCheckRun(steps []change.Step, st *inventory.State, p *inventory.Pool, a
 	if asked.IsDeploy { // it cannot have set a check
 		mayRepeat = mayRepeat && release.StaysWithFailedChecks(st, p)
 	}
-	mayBeFirstRun := changesField(res, "rollout.checks") || changesField(res, "backend.maintenance")
-	if isFirstRun := mayBeFirstRun && len(p.CheckRun.Untried) > 0; isFirstRun || mayRepeat {
+	if isFirstRun := changesField(res, "rollout.checks") && len(p.CheckRun.Untried) > 0; isFirstRun || mayRepeat {
 		return markApply(steps, p.Name, func(step *change.Step) { step.AwaitsChecks = true })
 	}
 	if len(p.CheckRun.Failing) == 0 {

@@ -1,6 +1,6 @@
 // Command containerapp is the application in the images of TestContainers. Its argument is serve, migrate, work, idle, console, dial,
-// detach, api, shop, consume, dequeue, check, daemonize or sleep. It needs an init process, stops on SIGQUIT, and listens on its host name,
-// as Next.js does.
+// detach, api, shop, enqueue, consume, dequeue, check, daemonize or sleep. It needs an init process, stops on SIGQUIT, and listens on its
+// host name, as Next.js does.
 package main
 
 import (
@@ -66,6 +66,9 @@ func main() {
 		return
 	case "shop":
 		serveShop(stop)
+		return
+	case "enqueue":
+		enqueue()
 		return
 	case "consume":
 		consume(stop)
