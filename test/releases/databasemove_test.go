@@ -104,7 +104,9 @@ func TestNewClusterFromABackupKeepsWorkStopped(t *testing.T) {
 		backup = s.Doproxy("backup", "--secrets")
 	})
 	runEmpty(t, 1, works, func(s site) {
-		s.expect(0, "restore --yes --take-over -f "+s.file(backup))
+		s.expect(4, "restore --yes -f "+s.file(backup), "--release-command skip")
+		s.expect(4, "maintenance off shop", "stays in maintenance", "no droplet could be probed")
+		s.expect(0, "rollout resume shop --release-command skip")
 		s.wantNone(s.expect(0, "events"), "jobs-")
 		s.wantStopped()
 

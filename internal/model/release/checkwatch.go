@@ -54,6 +54,9 @@ func (w *CheckWatch) Advance(st *inventory.State, p *inventory.Pool, now time.Ti
 
 	e := judge.Evidence{Began: w.began, Probes: probing.Summarize(results), IsProbing: len(results) == 0}
 	result := withCounts(judge.Change(e, rules, now), e)
+	if len(firstTargets(st, p)) == 0 { // only the end of maintenance is due without droplets, and it must not wait for them
+		result = judge.Result{Verdict: judge.Unverified}
+	}
 	if result.Verdict == judge.Pending {
 		return probeFurther(st, p, &w.series, result, now)
 	}
