@@ -57,6 +57,16 @@ func (s *State) PoolKept(pool string) []*Droplet {
 	return slices.DeleteFunc(slices.Clone(s.KeptDroplets()), func(d *Droplet) bool { return d.Pool != pool })
 }
 
+// KeptDroplet returns the kept droplet with a hostname, or nil. After OfPools, it finds none of another pool.
+func (s *State) KeptDroplet(name string) *Droplet {
+	for _, d := range s.KeptDroplets() {
+		if d.Name == name && s.Pools.Get(d.Pool) != nil {
+			return d
+		}
+	}
+	return nil
+}
+
 // WithoutKept returns the state as listings, indexes and counts show it.
 func (s *State) WithoutKept() *State {
 	index := s.splitKept()

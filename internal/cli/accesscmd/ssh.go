@@ -121,6 +121,10 @@ func (m *machines) command(name, script string, options ...string) (*exec.Cmd, e
 	i := slices.Index(m.names(), name)
 	switch {
 	case i < 0:
+		kept, err := m.s.GetDroplet(m.s.Ctx, &doproxyv1.GetDropletRequest{Name: api.DropletName(api.Wildcard, name)})
+		if err == nil { // lists omit the droplets that are kept for a rollback
+			return m.dropletCommand(kept, script, options)
+		}
 		return nil, clierr.New(clierr.ExitNotFound, fmt.Errorf("no load balancer or droplet is named %q%s", name,
 			suggest.Question(name, m.names())), "see `doproxy status`")
 	case i < len(m.nodes):

@@ -88,7 +88,8 @@ func (s *Service) GetDroplet(ctx context.Context, req *pb.GetDropletRequest) (*p
 	if err != nil {
 		return nil, err
 	}
-	d := find(scope.Visible(ctx, st), ref)
+	own := scope.Visible(ctx, st)
+	d := cmp.Or(find(own, ref), inPool(own.KeptDroplet(ref.Hostname), ref.Pool))
 	if d == nil {
 		return nil, dropletNotFound([]string{ref.Text})
 	}
@@ -107,8 +108,12 @@ func find(st *inventory.State, ref api.DropletRef) *inventory.Droplet {
 		}
 		return st.Droplets.Get(strconv.FormatInt(ref.ID, 10))
 	}
-	d := st.Droplets.Get(ref.Hostname)
-	if d != nil && ref.Pool != "" && ref.Pool != d.Pool {
+	return inPool(st.Droplets.Get(ref.Hostname), ref.Pool)
+}
+
+// inPool returns d, or nil if it is in another pool than the named one. An empty name matches any.
+func inPool(d *inventory.Droplet, pool string) *inventory.Droplet {
+	if d != nil && pool != "" && pool != d.Pool {
 		return nil
 	}
 	return d
