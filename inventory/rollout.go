@@ -237,6 +237,9 @@ type Generation struct {
 	FailureReason string `json:"failure_reason,omitempty"`
 	// FailureLog has the last log lines of the droplet that Failure names.
 	FailureLog []string `json:"failure_log,omitempty"`
+	// LastLines is the end of one droplet's log, if the generation failed or was rolled back without a FailureLog. It may be about
+	// clients' requests, so only callers who may read logs get it.
+	LastLines []string `json:"last_lines,omitempty"`
 	// LastState is the state of its rollout when another generation followed. Older records lack it.
 	LastState string `json:"last_state,omitempty"`
 	// Guard is the Rollout.Guard of a generation that has ended.

@@ -152,6 +152,7 @@ func TestUnitRestartsAndStops(t *testing.T) {
 	if s := d.awaitState(unit.Stopped); s.Restarts != before.Restarts || d.isHealthy() {
 		t.Errorf("a stopped application is healthy or counts as crashed: %+v", s)
 	}
+	d.awaitLine(unit.AppLog, "finishing") // a kept droplet's log stays readable
 	d.remove("finished")
 	d.boot()
 	d.awaitState(unit.Stopped)

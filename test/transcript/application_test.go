@@ -154,6 +154,18 @@ func TestAppLogOutlivesFailedRelease(t *testing.T) {
 	}
 }
 
+func TestAppLogNamesTheReleaseOfKeptDroplets(t *testing.T) {
+	onCluster(t, emptyCluster(), func(s *shell) {
+		s.SetContainer("shop:v1", dosim.ContainerBehaviour{Log: "this is v1"})
+		s.Doproxy("apply", "-f", s.poolFile(shop))
+		s.Doproxy("deploy", "shop", "ghcr.io/acme/shop:v2")
+
+		for _, source := range []string{"doproxy logs shop --app", "/pools/shop/logs"} {
+			s.shows(source, "shop-0 (release 1) this is v1")
+		}
+	})
+}
+
 func TestAppLogAfterRollbackToTemplateWithoutContainer(t *testing.T) {
 	onDemo(t, 200, func(s *shell) {
 		s.shows("doproxy deploy web $DEMO_REGISTRY/app:broken", "rolled back")

@@ -33,6 +33,7 @@ func logsCommand(c *session.CLI) *cobra.Command {
 	var statuses []string
 	var lines int
 	var isApp bool
+	var release int64
 	var since time.Duration
 	req := &doproxyv1.GetAccessLogRequest{}
 	cmd := &cobra.Command{
@@ -44,14 +45,17 @@ Busy pools log every 5xx response and a sample of the rest, or everything while 
 Columns: time, load balancer, client, pool, droplet, status, duration, method, host and path,
 and why the request ended early. Plain output omits the host. Requires the operator role.
 
-With --app, or for a worker pool, show the containers' output instead, with secrets masked.
---lines counts per droplet, and --follow includes droplets that start later.`,
+With --app, or for a worker pool, show the containers' output instead, with
+secrets masked. It includes droplets that are draining or kept for a rollback.
+--lines counts per droplet, and --follow includes droplets that start later.
+Up to 50 lines of a failed release outlive its droplets: see --release.`,
 		Example: "  doproxy logs -f\n  doproxy logs web --app -f\n  doproxy logs --host shop.example.com --since 10m\n" +
 			"  doproxy logs web --status 5xx\n  doproxy logs -f --client 203.0.113.0/24 --path /api -o json",
 	}
 	flags := cmd.Flags()
 	flags.BoolVarP(&req.Follow, "follow", "f", false, "stream new lines until Ctrl-C")
 	flags.BoolVar(&isApp, "app", false, "show the containers' output instead of requests")
+	flags.Int64Var(&release, "release", 0, "only the output of release `N`; implies --app")
 	flags.IntVarP(&lines, "lines", "n", 100, "number of recent lines to show (also --tail)")
 	flags.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		return pflag.NormalizedName(output.If(name == "tail", "lines", name))
@@ -69,15 +73,15 @@ With --app, or for a worker pool, show the containers' output instead, with secr
 			return clierr.Usagef("--lines %d is out of range: use 0 to %d", lines, maxLogLines)
 		}
 		req.Pool, req.Status, req.Limit = output.PoolName(pool), strings.Join(statuses, ","), int32(lines)
-		var window logWindow
-		if flags.Changed("since") {
-			if since <= 0 {
-				return clierr.Usagef("--since %v is not positive: use a duration such as 10m", since)
-			}
-			window = logWindow{start: s.Options.Now().Add(-since), isUnlimited: !flags.Changed("lines")}
+		window, err := windowOf(flags, since, s.Options.Now())
+		if err != nil {
+			return err
 		}
-		if isApp {
-			return runAppLogs(s, req, window)
+		if flags.Changed("release") && release < 1 {
+			return clierr.Usagef("--release %d is not positive: use a number from `doproxy releases`", release)
+		}
+		if isApp || release > 0 {
+			return runAppLogs(s, req, release, window)
 		}
 		return runLogs(s, req, window)
 	})
@@ -88,6 +92,16 @@ With --app, or for a worker pool, show the containers' output instead, with secr
 type logWindow struct {
 	start       time.Time
 	isUnlimited bool // --lines is not given
+}
+
+func windowOf(flags *pflag.FlagSet, since time.Duration, now time.Time) (logWindow, error) {
+	switch {
+	case !flags.Changed("since"):
+		return logWindow{}, nil
+	case since <= 0:
+		return logWindow{}, clierr.Usagef("--since %v is not positive: use a duration such as 10m", since)
+	}
+	return logWindow{start: now.Add(-since), isUnlimited: !flags.Changed("lines")}, nil
 }
 
 // trimLog drops the entries before a window, and says so if the log may not reach back to its start.
@@ -109,7 +123,7 @@ func runLogs(s *session.Session, req *doproxyv1.GetAccessLogRequest, window logW
 	}
 	if len(res.GetEntries()) == 0 && req.GetPool() != "" && !filtersRequests(req) {
 		if pool, err := s.Pool(req.GetPool(), false); err == nil && pool.GetWorker() {
-			return runAppLogs(s, req, window)
+			return runAppLogs(s, req, 0, window)
 		}
 	}
 	if res.GetCoverage().GetNodes() == 0 {

@@ -25,7 +25,8 @@ type controller struct {
 	// inherited has the result of inheritedDroplets for each pool, from this term's first state.
 	inherited map[string][]*inventory.Droplet
 
-	exits map[string]*exitWatch // by droplet name
+	exits     map[string]*exitWatch // by droplet name
+	lastLines map[string]*logRead   // by droplet name
 }
 
 // New returns the controller for one term of leadership.
@@ -98,6 +99,7 @@ func (c *controller) plan(v control.View) (out control.Plan) {
 		}
 	}
 	c.watchExits(v, &out)
+	c.saveLastLines(v, &out)
 	reportKills(v, &out)
 	return out
 }

@@ -82,6 +82,7 @@ func (m *machine) fail(decision Decision) {
 func recordFailure(g *inventory.Generation, decision Decision) {
 	g.Failure = decision.Message
 	g.FailureReason = string(decision.Reason)
+	g.LastLines = nil          // those of a failure before a resume
 	if len(decision.Log) > 0 { // otherwise RecordExits may have stored one
 		g.FailureLog = decision.Log
 	}
@@ -91,6 +92,7 @@ func clearFailure(g *inventory.Generation) {
 	g.Failure = ""
 	g.FailureReason = ""
 	g.FailureLog = nil
+	g.LastLines = nil
 }
 
 // awaitOutage holds a rollout while its old and new droplets both fail. The release may be the cause, so it fails at healthy_deadline,

@@ -156,6 +156,35 @@ func FailureLog(st *inventory.State, p *inventory.Pool, g *inventory.Generation)
 	return nil
 }
 
+// NeedsLastLines reports whether a generation failed or was rolled back, and nothing of its log would outlive its droplets.
+func NeedsLastLines(st *inventory.State, p *inventory.Pool, g *inventory.Generation) bool {
+	hasLog := len(g.LastLines) > 0 || len(FailureLog(st, p, g)) > 0
+	if hasLog || g.Template.Container == nil {
+		return false
+	}
+
+	outcome, _ := OutcomeOf(st, p, g)
+	if outcome == Failing { // it keeps its droplets until another release follows
+		return !g.Ended.IsZero()
+	}
+	return outcome == RolledBack || outcome == Outcome(Failed)
+}
+
+// RecordLastLines returns the writes that store the end of a generation's log.
+func RecordLastLines(g *inventory.Generation, lines []string) Writes {
+	next := *g
+	next.LastLines = lines
+	return Writes{Generation: &next}
+}
+
+// GenerationOf returns the number of a droplet's generation, or zero if that is unknown.
+func GenerationOf(d *inventory.Droplet) int64 {
+	if d.Adopted {
+		return d.Generation
+	}
+	return max(d.Generation, 1)
+}
+
 // startLog returns the log with which the current generation has failed to start, or nil. A pool without an earlier template keeps
 // trying, so only the pool's record has it.
 func startLog(p *inventory.Pool, g *inventory.Generation) []string {

@@ -10,7 +10,7 @@ import (
 type Writes struct {
 	Pool    *inventory.Pool
 	Rollout *inventory.Rollout
-	// Generation is that of the pool's latest rollout. If one begins, Ended is its predecessor, and Expired ones are deleted.
+	// Generation is normally that of the pool's latest rollout. If one begins, Ended is its predecessor, and Expired ones are deleted.
 	Generation, Ended *inventory.Generation
 	Expired           []*inventory.Generation
 	// Stable is the stable generation with newer values of its secrets, unless that is Ended.

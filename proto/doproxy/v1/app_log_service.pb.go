@@ -32,7 +32,9 @@ type GetAppLogRequest struct {
 	// The number of recent lines per droplet, at most 1,000. Defaults to 100. Ignored with a cursor.
 	Limit *int32 `protobuf:"varint,3,opt,name=limit,proto3,oneof" json:"limit,omitempty"`
 	// The cursor of the previous response. Only later lines are returned.
-	Cursor        string `protobuf:"bytes,4,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Cursor string `protobuf:"bytes,4,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// Only this release, which must be in the pool's history.
+	Generation    int64 `protobuf:"varint,5,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -95,17 +97,25 @@ func (x *GetAppLogRequest) GetCursor() string {
 	return ""
 }
 
+func (x *GetAppLogRequest) GetGeneration() int64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
 type GetAppLogResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The lines, oldest first.
 	Entries []*AppLogEntry `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
 	// The position after these lines.
 	Cursor string `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	// Why lines are missing, by hostname. Unreachable droplets are listed only if they are serving.
+	// Why lines are missing, by hostname. Unreachable droplets are listed only if they are serving or kept.
 	Errors map[string]string `protobuf:"bytes,3,rep,name=errors,proto3" json:"errors,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The number of droplets that responded.
 	Droplets int32 `protobuf:"varint,4,opt,name=droplets,proto3" json:"droplets,omitempty"`
-	// The pool's last failed start, whose log outlives its droplets. Unset with a cursor or a droplet.
+	// The stored log of the requested release, or else of the last one, if it failed or was rolled back.
+	// It outlives the droplets. Unset with a cursor or a droplet.
 	StartFailure  *StartFailure `protobuf:"bytes,5,opt,name=start_failure,json=startFailure,proto3" json:"start_failure,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -184,7 +194,9 @@ type AppLogEntry struct {
 	// The droplet's hostname.
 	Droplet string `protobuf:"bytes,2,opt,name=droplet,proto3" json:"droplet,omitempty"`
 	// The line, without its line break.
-	Text          string `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
+	Text string `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
+	// The droplet's release. 0 if unknown.
+	Generation    int64 `protobuf:"varint,4,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -240,17 +252,27 @@ func (x *AppLogEntry) GetText() string {
 	return ""
 }
 
+func (x *AppLogEntry) GetGeneration() int64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
 var File_doproxy_v1_app_log_service_proto protoreflect.FileDescriptor
 
 const file_doproxy_v1_app_log_service_proto_rawDesc = "" +
 	"\n" +
 	" doproxy/v1/app_log_service.proto\x12\n" +
-	"doproxy.v1\x1a\x17doproxy/v1/access.proto\x1a\x18doproxy/v1/rollout.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x91\x01\n" +
+	"doproxy.v1\x1a\x17doproxy/v1/access.proto\x1a\x18doproxy/v1/rollout.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xb6\x01\n" +
 	"\x10GetAppLogRequest\x12\x17\n" +
 	"\x04pool\x18\x01 \x01(\tB\x03\xe0A\x01R\x04pool\x12\x1d\n" +
 	"\adroplet\x18\x02 \x01(\tB\x03\xe0A\x01R\adroplet\x12\x1e\n" +
 	"\x05limit\x18\x03 \x01(\x05B\x03\xe0A\x01H\x00R\x05limit\x88\x01\x01\x12\x1b\n" +
-	"\x06cursor\x18\x04 \x01(\tB\x03\xe0A\x01R\x06cursorB\b\n" +
+	"\x06cursor\x18\x04 \x01(\tB\x03\xe0A\x01R\x06cursor\x12#\n" +
+	"\n" +
+	"generation\x18\x05 \x01(\x03B\x03\xe0A\x01R\n" +
+	"generationB\b\n" +
 	"\x06_limit\"\xb7\x02\n" +
 	"\x11GetAppLogResponse\x121\n" +
 	"\aentries\x18\x01 \x03(\v2\x17.doproxy.v1.AppLogEntryR\aentries\x12\x16\n" +
@@ -260,11 +282,14 @@ const file_doproxy_v1_app_log_service_proto_rawDesc = "" +
 	"\rstart_failure\x18\x05 \x01(\v2\x18.doproxy.v1.StartFailureR\fstartFailure\x1a9\n" +
 	"\vErrorsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"k\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8b\x01\n" +
 	"\vAppLogEntry\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x18\n" +
 	"\adroplet\x18\x02 \x01(\tR\adroplet\x12\x12\n" +
-	"\x04text\x18\x03 \x01(\tR\x04text2\x7f\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x04 \x01(\x03R\n" +
+	"generation2\x7f\n" +
 	"\rAppLogService\x12n\n" +
 	"\tGetAppLog\x12\x1c.doproxy.v1.GetAppLogRequest\x1a\x1d.doproxy.v1.GetAppLogResponse\"$\xea\xe0\x18\n" +
 	"\b\x02\x12\x04pool(\x01\xf0\xe0\x18\x01\x82\xd3\xe4\x93\x02\f\x12\n" +

@@ -29,6 +29,7 @@ const (
 // Reads the output of the containers of pools with template.container.
 type AppLogServiceClient interface {
 	// Returns recent standard output and standard error of a pool's droplets, with secrets masked.
+	// It includes the droplets that are draining, or are kept for a rollback.
 	// To follow the output, call it about once a second with the previous cursor, on any node.
 	GetAppLog(ctx context.Context, in *GetAppLogRequest, opts ...grpc.CallOption) (*GetAppLogResponse, error)
 }
@@ -58,6 +59,7 @@ func (c *appLogServiceClient) GetAppLog(ctx context.Context, in *GetAppLogReques
 // Reads the output of the containers of pools with template.container.
 type AppLogServiceServer interface {
 	// Returns recent standard output and standard error of a pool's droplets, with secrets masked.
+	// It includes the droplets that are draining, or are kept for a rollback.
 	// To follow the output, call it about once a second with the previous cursor, on any node.
 	GetAppLog(context.Context, *GetAppLogRequest) (*GetAppLogResponse, error)
 	mustEmbedUnimplementedAppLogServiceServer()

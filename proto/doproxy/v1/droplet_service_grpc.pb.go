@@ -35,7 +35,7 @@ const (
 //
 // Manages droplets: the observed state.
 type DropletServiceClient interface {
-	// Returns a droplet.
+	// Returns a droplet, even one that lists omit because it is only kept for a rollback.
 	GetDroplet(ctx context.Context, in *GetDropletRequest, opts ...grpc.CallOption) (*Droplet, error)
 	// Lists droplets by pool, then by age, like `doproxy droplet list`.
 	ListDroplets(ctx context.Context, in *ListDropletsRequest, opts ...grpc.CallOption) (*ListDropletsResponse, error)
@@ -180,7 +180,7 @@ type DropletService_WatchDropletsClient = grpc.ServerStreamingClient[WatchDrople
 //
 // Manages droplets: the observed state.
 type DropletServiceServer interface {
-	// Returns a droplet.
+	// Returns a droplet, even one that lists omit because it is only kept for a rollback.
 	GetDroplet(context.Context, *GetDropletRequest) (*Droplet, error)
 	// Lists droplets by pool, then by age, like `doproxy droplet list`.
 	ListDroplets(context.Context, *ListDropletsRequest) (*ListDropletsResponse, error)

@@ -2,7 +2,9 @@
 package applogservice
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/url"
 	"slices"
@@ -14,6 +16,7 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/container"
 	"github.com/doproxy/doproxy/internal/container/unit"
+	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/phrase"
@@ -29,8 +32,10 @@ const (
 	maxConcurrentReads = 100
 	// maxResponseBytes keeps a response below gRPC's default limit. Each line counts lineOverhead for its time and framing.
 	maxResponseBytes = 3 << 20
-	lineOverhead     = 32
+	lineOverhead     = 40
 )
+
+var errNoContainer = errors.New("its release has no template.container, so doproxy cannot read its output: use SSH")
 
 // Service implements pb.AppLogServiceServer.
 type Service struct {
@@ -70,10 +75,19 @@ func (s *Service) GetAppLog(ctx context.Context, req *pb.GetAppLogRequest) (*pb.
 	if err != nil {
 		return nil, err
 	}
+	stored, err := storedLog(st, p, req.GetGeneration())
+	if err != nil && req.GetCursor() == "" {
+		return nil, err
+	}
+
 	readings := make([]reading, len(droplets))
 	var reads errgroup.Group
 	reads.SetLimit(maxConcurrentReads)
 	for i, d := range droplets {
+		if st.ContainerOf(p, d) == nil {
+			readings[i].err = errNoContainer
+			continue
+		}
 		reads.Go(func() error {
 			readings[i] = s.read(ctx, container.TargetOf(st, d), cursors.Get(d.Name), lines, maxResponseBytes/len(droplets), len(d.Name))
 			return nil
@@ -83,43 +97,82 @@ func (s *Service) GetAppLog(ctx context.Context, req *pb.GetAppLogRequest) (*pb.
 
 	res := merge(droplets, readings)
 	if req.GetCursor() == "" && req.GetDroplet() == "" {
-		res.StartFailure = view.LastStartFailure(st, p)
+		res.StartFailure = stored
 	}
 	return res, nil
 }
 
-// selectDroplets returns the pool and the droplets that a request names. st has only the caller's pools.
-func (s *Service) selectDroplets(st *inventory.State, req *pb.GetAppLogRequest,
-) (p *inventory.Pool, droplets []*inventory.Droplet, err error) {
-	var name string
+// storedLog returns what outlives the droplets of a release, or nil. Zero selects the last requested one.
+func storedLog(st *inventory.State, p *inventory.Pool, generation int64) (*pb.StartFailure, error) {
+	if generation == 0 {
+		return view.LastStartFailure(st, p), nil
+	}
+	if g := st.Generation(p.Name, generation); g != nil {
+		return view.StoredLog(st, p, g), nil
+	}
+	if generation == release.CurrentRollout(st, p).Generation { // the first has no record until another follows
+		return view.StartFailure(st, p), nil
+	}
+	return nil, view.GenerationNotFound(p.Name, generation, st.PoolGenerations(p.Name))
+}
+
+// selectDroplets returns the pool and the droplets that a request names, including kept ones. st has only the caller's pools.
+func (s *Service) selectDroplets(st *inventory.State, req *pb.GetAppLogRequest) (*inventory.Pool, []*inventory.Droplet, error) {
+	name, err := selectPool(st, req)
+	if err != nil {
+		return nil, nil, err
+	}
+	p, err := s.Store.FindManagedPool(st, name, "")
+	if err != nil {
+		return nil, nil, err
+	}
+
+	droplets := slices.DeleteFunc(slices.Concat(st.PoolKept(name), st.PoolDroplets(name)), func(d *inventory.Droplet) bool {
+		mayBeDeleted := d.Phase == inventory.Deleting && container.SharesAddress(st, d)
+		return !isRequested(d, req) || mayBeDeleted
+	})
+	if p.Template.Container != nil {
+		return p, droplets, nil
+	}
+
+	// Its first container may have been rolled back.
+	droplets = slices.DeleteFunc(droplets, func(d *inventory.Droplet) bool { return st.ContainerOf(p, d) == nil })
+	stored, _ := storedLog(st, p, req.GetGeneration())
+	hasStoredLog := stored != nil && req.GetDroplet() == ""
+	if len(droplets) == 0 && !hasStoredLog {
+		return nil, nil, api.Invalid("pool", name, "has no template.container, so doproxy cannot read its application's output: use SSH")
+	}
+	return p, droplets, nil
+}
+
+func isRequested(d *inventory.Droplet, req *pb.GetAppLogRequest) bool {
+	if name := req.GetDroplet(); name != "" && name != d.Name {
+		return false
+	}
+	return req.GetGeneration() == 0 || req.GetGeneration() == release.GenerationOf(d)
+}
+
+// selectPool returns the name of the pool that a request is about.
+func selectPool(st *inventory.State, req *pb.GetAppLogRequest) (name string, err error) {
 	if req.GetPool() != "" {
 		if name, err = api.ParsePool("pool", req.GetPool()); err != nil {
-			return nil, nil, err
+			return "", err
 		}
 	}
-	switch d := st.Droplets.Get(req.GetDroplet()); {
+	switch d := cmp.Or(st.Droplets.Get(req.GetDroplet()), st.KeptDroplet(req.GetDroplet())); {
 	case d != nil && (name == "" || name == d.Pool):
-		name, droplets = d.Pool, []*inventory.Droplet{d}
+		return d.Pool, nil
 	case req.GetDroplet() != "":
-		return nil, nil, api.Invalid("droplet", req.GetDroplet(), "does not exist, was deleted or is in another pool: see `doproxy droplet list`")
-	case name == "":
-		names := slices.Sorted(st.Pools.Keys())
-		if len(names) != 1 {
-			return nil, nil, missingPool(names)
-		}
-		name = names[0]
-		fallthrough
-	default:
-		droplets = st.PoolDroplets(name)
+		return "", api.Invalid("droplet", req.GetDroplet(), "does not exist, was deleted or is in another pool: see `doproxy droplet list`")
+	case name != "":
+		return name, nil
 	}
-	p, err = s.Store.FindManagedPool(st, name, "")
-	switch {
-	case err != nil, p.Template.Container != nil:
-		return p, droplets, err
-	case req.GetDroplet() == "" && view.LastStartFailure(st, p) != nil: // its first container was rolled back
-		return p, nil, nil
+
+	names := slices.Sorted(st.Pools.Keys())
+	if len(names) != 1 {
+		return "", missingPool(names)
 	}
-	return nil, nil, api.Invalid("pool", name, "has no template.container, so doproxy cannot read its application's output: use SSH")
+	return names[0], nil
 }
 
 // missingPool returns the error for a request that names neither a droplet nor one of the pools.
@@ -160,14 +213,16 @@ func merge(droplets []*inventory.Droplet, readings []reading) *pb.GetAppLogRespo
 		switch {
 		case r.err == nil:
 			res.Droplets++
-		case d.Phase == inventory.Serving:
+		case d.Phase == inventory.Serving, d.IsRestorable():
 			res.Errors[d.Name] = r.err.Error()
 		}
 		if r.page.Dropped > 0 {
 			res.Errors[d.Name] = fmt.Sprintf("%d lines were skipped, because there is too much output", r.page.Dropped)
 		}
 		for _, line := range r.page.Lines {
-			res.Entries = append(res.Entries, &pb.AppLogEntry{Time: api.Timestamp(line.Time), Droplet: d.Name, Text: line.Text})
+			res.Entries = append(res.Entries, &pb.AppLogEntry{
+				Time: api.Timestamp(line.Time), Droplet: d.Name, Generation: release.GenerationOf(d), Text: line.Text,
+			})
 		}
 	}
 	slices.SortStableFunc(res.Entries, func(a, b *pb.AppLogEntry) int { return a.GetTime().AsTime().Compare(b.GetTime().AsTime()) })

@@ -80,7 +80,7 @@ func pastFailure(result release.Result) error {
 	}
 	err := api.OperationStopped(api.PoolName(g.Pool), fmt.Sprintf("generation %d of pool %s failed: %s", g.Number, g.Pool, why),
 		"another release has followed: see `doproxy rollout history "+g.Pool+"`")
-	return view.WithLog(api.WithOutcome(err, string(result.Outcome)), g.FailureLog)
+	return view.WithLog(api.WithOutcome(view.WithLogFix(err, g), string(result.Outcome)), g.FailureLog)
 }
 
 // WatchRelease follows the operation pools.{pool}.rollout.{generation} for WatchRollout, and sends each change of the pool's own rollout.

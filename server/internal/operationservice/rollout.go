@@ -15,6 +15,15 @@ import (
 // stallReportWait is how long a stalled operation waits for the leader to report the cause.
 const stallReportWait = 10 * time.Second
 
+// withFailedLogFix names the command for the log of a pool's current release, if an error is about its failure.
+func withFailedLogFix(err error, st *inventory.State, pool string) error {
+	p := st.Pools.Get(pool)
+	if release.StateOf(st, p) != release.Failed && !p.CurrentRelease().State.NeedsOperator() {
+		return err
+	}
+	return view.WithLogFix(err, st.Generation(pool, release.CurrentRollout(st, p).Generation))
+}
+
 // rolloutOperation follows a pool's rollout, and then size until enough droplets serve. A zero generation selects the current one.
 func (s *Service) rolloutOperation(pool string, generation int64, size operation) operation {
 	f := progress.RolloutFollower{Store: s.Store, Views: s.Views, Pool: pool, Generation: generation}
@@ -28,6 +37,7 @@ func (s *Service) rolloutOperation(pool string, generation int64, size operation
 		} else if err == nil {
 			err = view.WithLog(withSplit(api.RolloutStopped(m), st, pool), m.GetRollout().GetStartFailure().GetLog())
 		}
+		err = withFailedLogFix(err, st, pool)
 		op := api.RolloutOperation(m)
 		// Only the details get these, because they delay nothing.
 		p := st.Pools.Get(pool)

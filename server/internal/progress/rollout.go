@@ -51,10 +51,19 @@ func SupersededBy(pool string, followed int64, by, former *inventory.Generation)
 	if by.Trigger == inventory.TriggerRevert || by.Trigger == inventory.TriggerUndo {
 		metadata[api.MetadataOutcome] = api.OutcomeRolledBack
 	}
-	if by.Trigger == inventory.TriggerRevert && former != nil && release.Reason(former.FailureReason).IsOfGuard() {
-		metadata["fix"] = "if these failures are expected, repeat the command with --skip-guard, or set rollout.guard to none"
+	if by.Trigger == inventory.TriggerRevert && former != nil && revertFixes(former) != "" {
+		metadata["fix"] = revertFixes(former)
 	}
 	return view.WithLog(&api.Error{Code: codes.Aborted, Reason: api.ReasonOverridden, Message: message, Metadata: metadata}, log)
+}
+
+// revertFixes returns the fixes for a generation that was rolled back automatically, one on each line.
+func revertFixes(failed *inventory.Generation) string {
+	fixes := view.LogFix(failed)
+	if release.Reason(failed.FailureReason).IsOfGuard() {
+		fixes += "\nif these failures are expected, repeat the command with --skip-guard, or set rollout.guard to none"
+	}
+	return strings.TrimSpace(fixes)
 }
 
 func hasFailedCanary(g *inventory.Generation) bool {

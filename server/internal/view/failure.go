@@ -35,22 +35,58 @@ func StartFailure(st *inventory.State, p *inventory.Pool) *pb.StartFailure {
 	return condition.BootFailure(st, p)
 }
 
-// LastStartFailure is StartFailure, or else the failure of the generation that an operator has rolled back.
+// LastStartFailure is StartFailure, or else the StoredLog of the last requested release.
 func LastStartFailure(st *inventory.State, p *inventory.Pool) *pb.StartFailure {
 	if f := StartFailure(st, p); f != nil {
 		return f
 	}
-	number := release.CurrentRollout(st, p).Generation
-	current, undone := st.Generation(p.Name, number), st.Generation(p.Name, number-1)
-	if current == nil || undone == nil || current.Trigger != inventory.TriggerUndo {
+	g := st.Generation(p.Name, release.CurrentRollout(st, p).Generation)
+	if g != nil && (g.Trigger == inventory.TriggerUndo || g.Trigger == inventory.TriggerRevert) {
+		g = st.Generation(p.Name, g.Number-1)
+	}
+	if g == nil {
 		return nil
 	}
-	log := release.FailureLog(st, p, undone)
-	if len(log) == 0 {
-		return nil
+	return StoredLog(st, p, g)
+}
+
+// StoredLog returns what is stored of the log of a release that failed or was rolled back, or nil. Viewers must not get it.
+func StoredLog(st *inventory.State, p *inventory.Pool, g *inventory.Generation) *pb.StartFailure {
+	if log := release.FailureLog(st, p, g); len(log) > 0 {
+		why := cmp.Or(g.Failure, "it did not start")
+		return &pb.StartFailure{Message: fmt.Sprintf("generation %d failed: %s", g.Number, why), Log: log}
 	}
-	why := cmp.Or(undone.Failure, "it did not start")
-	return &pb.StartFailure{Message: fmt.Sprintf("generation %d failed: %s", undone.Number, why), Log: log}
+
+	outcome, why := release.OutcomeOf(st, p, g)
+	switch {
+	case len(g.LastLines) == 0:
+		return nil
+	case outcome == release.RolledBack:
+		return &pb.StartFailure{Message: fmt.Sprintf("release %d was rolled back: %s", g.Number, why), Log: g.LastLines}
+	case outcome == release.Failing, outcome == release.Outcome(release.Failed):
+		return &pb.StartFailure{Message: fmt.Sprintf("release %d failed: %s", g.Number, why), Log: g.LastLines}
+	}
+	return nil // it was resumed
+}
+
+// LogFix names the command that shows a release's log, even after its droplets are gone. It is empty if g is nil or has no container.
+func LogFix(g *inventory.Generation) string {
+	if g == nil || g.Template.Container == nil {
+		return ""
+	}
+	return fmt.Sprintf("see `doproxy logs %s --app --release %d`", g.Pool, g.Number)
+}
+
+// WithLogFix adds LogFix to the fixes of an API error, which may be nil.
+func WithLogFix(err error, g *inventory.Generation) error {
+	e, ok := errors.AsType[*api.Error](err)
+	if !ok || LogFix(g) == "" {
+		return err
+	}
+	next := *e
+	next.Metadata = maps.Collect(maps.All(e.Metadata))
+	next.Metadata["fix"] = strings.TrimSpace(e.Metadata["fix"] + "\n" + LogFix(g))
+	return &next
 }
 
 // ReleaseError returns an error if a pool's release command, or a release that it awaits, needs an operator.
