@@ -127,8 +127,8 @@ func TestMaintenanceOffRunsNewChecks(t *testing.T) {
 	runDeployTest(t, agenttest.Options{}, func(d deployTest) {
 		d.Doproxy("apply", "-f", d.sizedFile("min: 1"))
 		d.Doproxy("maintenance", "on", "web")
-		d.Doproxy("apply", "-f", d.sizedFile("min: 1\nrollout: {checks: [{path: /, status: '418'}]}"))
-		d.expect(4, "fails a declared check", "maintenance", "off", "web")
+		d.expect(4, "fails a declared check", "apply", "-f", d.sizedFile("min: 1\nrollout: {checks: [{path: /, status: '418'}]}"))
+		d.expect(4, "stays in maintenance", "maintenance", "off", "web")
 	})
 }
 
@@ -136,13 +136,14 @@ func TestRepeatedMaintenanceOffStillFailsItsChecks(t *testing.T) {
 	runDeployTest(t, agenttest.Options{Nodes: 1}, func(d deployTest) {
 		d.Doproxy("apply", "-f", d.sizedFile("min: 1"))
 		d.Doproxy("maintenance", "on", "web")
-		d.Doproxy("apply", "-f", d.sizedFile("min: 1\nrollout: {checks: [{path: /, status: '418'}]}"))
+		d.expect(4, "fails a declared check", "apply", "-f", d.sizedFile("min: 1\nrollout: {checks: [{path: /, status: '418'}]}"))
 		for range 2 {
-			d.expect(4, "fails a declared check", "maintenance", "off", "web", "--request-id", "m1")
+			d.expect(4, "stays in maintenance", "maintenance", "off", "web", "--request-id", "m1")
 		}
 
 		d.Doproxy("apply", "-f", d.sizedFile("min: 1\nrollout: {checks: [{path: /}]}"))
-		d.expect(0, "no longer serves its maintenance page", "maintenance", "off", "web", "--request-id", "m1")
+		d.expect(4, "a new request ID", "maintenance", "off", "web", "--request-id", "m1")
+		d.expect(0, "no longer serves its maintenance page", "maintenance", "off", "web", "--request-id", "m2")
 	})
 }
 

@@ -65,8 +65,9 @@ func awaitOpening(p *inventory.Pool, start, now time.Time) (*pb.Operation, time.
 	off := "`doproxy maintenance off " + p.Name + "`"
 	run := p.CheckRun
 	if run == nil || run.Result == nil || run.Result.Verdict == inventory.VerdictPassed {
-		why := "pool " + p.Name + " stays in maintenance, because a later request has interrupted its checks"
-		return m, time.Time{}, api.WithOutcome(change.Failed(why, "see `doproxy status`, then repeat "+off), api.OutcomeSuperseded)
+		why := "pool " + p.Name + " stays in maintenance, because a later request has interrupted or replaced its checks"
+		fix := "see `doproxy status`, then repeat " + off + ", with a new request ID if you gave one"
+		return m, time.Time{}, api.WithOutcome(change.Failed(why, fix), api.OutcomeSuperseded)
 	}
 
 	m.Evidence = []*pb.Evidence{view.GuardEvidence(p.Name, run.Result)}
