@@ -23,6 +23,7 @@ func PoolChanges(meta *inventory.Meta, before, after *inventory.Pool) []*pb.Fiel
 	}
 	found := specChanges(withHashes(meta, old), withHashes(meta, after.PoolSpec), before == nil)
 	found = append(found, maintenanceChanges(before, after)...)
+	found = append(found, lockChanges(before, after)...)
 	if after.Members != nil { // doproxy neither names nor counts them
 		return slices.DeleteFunc(found, func(c *pb.FieldChange) bool { return c.Field == "hostname_prefix" })
 	}

@@ -100,6 +100,8 @@ const (
 	ReasonAuthorityRefused = "AUTHORITY_REFUSED"
 	// ReasonPoolNotEmpty says that the pool has droplets or is to have some.
 	ReasonPoolNotEmpty = "POOL_NOT_EMPTY"
+	// ReasonPoolLocked means that another caller has locked a pool that the release would change.
+	ReasonPoolLocked = "POOL_LOCKED"
 	// ReasonNoAutoscaler says that the pool has no autoscaler that does what the request is about.
 	ReasonNoAutoscaler = "NO_AUTOSCALER"
 	// ReasonNoRollout says that no rollout of the pool is under way.

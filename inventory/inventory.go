@@ -108,6 +108,10 @@ type Pool struct {
 	ImportProtected []int64 `json:"import_protected,omitempty"`
 	// Cause is what changed Desired, Remove or Import last; nil in records from before that member.
 	Cause *Cause `json:"cause,omitempty"`
+	// Lock is nil unless a command has locked the pool. It is no part of PoolSpec, so that no file or rollback ends it.
+	Lock *PoolLock `json:"lock,omitempty"`
+	// Unlocked is when a command last ended a lock. An older backup does not lock the pool again.
+	Unlocked time.Time `json:"unlocked,omitzero"`
 	// SetBy records who set the values that another caller's file could undo.
 	SetBy SetBy `json:"set_by,omitzero"`
 	// Paused holds every change at the cloud for this pool; nil is not.

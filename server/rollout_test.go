@@ -227,7 +227,10 @@ func TestRolloutRequests(t *testing.T) {
 		_, err := api1.UndoRollout(ctx, &pb.UndoRolloutRequest{Name: webRollout, ToGeneration: to})
 		return err
 	}
-	refused(api.ReasonNoRollout, codes.FailedPrecondition, pause)
+	refused(api.ReasonNoRollout, codes.FailedPrecondition, func() error {
+		_, err := api1.PauseRollout(ctx, &pb.PauseRolloutRequest{Name: webRollout, Generation: 1})
+		return err
+	})
 	refused(api.ReasonRolloutNotPaused, codes.FailedPrecondition, func() error { return resume(0) })
 	refused(api.ReasonNoCanary, codes.FailedPrecondition, promote)
 	refused(api.ReasonNothingToUndo, codes.FailedPrecondition, func() error { return undo(0) })

@@ -88,3 +88,13 @@ func TestStoppedEarlierBuildBlocksNothing(t *testing.T) {
 		t.Errorf("got %v, want no error", err)
 	}
 }
+
+// TestNoLockBesideAVersionThatIgnoresIt: such a node would accept the releases of other callers.
+func TestNoLockBesideAVersionThatIgnoresIt(t *testing.T) {
+	c := newCluster(t, 1)
+	c.apply(webPool())
+	c.report(&inventory.Node{Name: "lb2", HAProxy: "running", Version: "0.9", Features: inventory.MinLevel})
+
+	_, err := c.nodes[0].rollout.PauseRollout(t.Context(), &pb.PauseRolloutRequest{Name: webRollout})
+	wantProblem(t, err, codes.FailedPrecondition, api.ReasonVersionSkew)
+}

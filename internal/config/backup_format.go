@@ -17,6 +17,7 @@ func (o *Objects) AddExported(m *pb.ExportResponse) bool {
 	switch {
 	case m.GetPool() != nil:
 		o.Pools = append(o.Pools, m.GetPool())
+		o.addLock(m.GetPool().GetName(), m.GetPool().GetLock())
 		o.addMaintenance(m.GetPool().GetName(), m.GetPool().GetManualMaintenance())
 	case m.GetSettings() != nil:
 		o.Settings = m.GetSettings()
@@ -46,7 +47,7 @@ func (o *Objects) FormatBackup(cluster, uid string, now time.Time, body []byte) 
   time: %[3]q
 `, cmp.Or(cluster, "-"), cmp.Or(uid, "-"), now.UTC().Format(time.RFC3339), cluster, uid, nodesComment(o.NodeAddresses))
 	certificates, err := FormatCertificates(o.Certificates)
-	data := slices.Concat(header, body, o.formatMaintenance(), certificates, FormatRecoveryData(o.RecoveryData))
+	data := slices.Concat(header, body, o.formatMaintenance(), o.formatLocks(), certificates, FormatRecoveryData(o.RecoveryData))
 	if o.NodeSettings != "" {
 		data = append(data, nodeSettingsKey+": "+text(o.NodeSettings, indentation)+"\n"...)
 	}

@@ -31,6 +31,7 @@ type Document struct {
 
 	recoveryData string
 	maintenance  []savedMaintenance
+	locks        []savedLock
 	nodeSettings string
 	certificates *certificatesFile // nil unless it is a backup with secrets of a cluster with HTTPS
 }
@@ -109,6 +110,7 @@ func (d *Document) takeBackupKeys(p *problems, body *yaml.Node, data []byte) {
 		d.certificates = f
 	}
 	d.maintenance = append(d.maintenance, takeMaintenance(p, body)...)
+	d.locks = append(d.locks, takeLocks(p, body)...)
 	if text := takeKey[string](p, body, recoveryKey); text != nil {
 		d.recoveryData = *text
 	}

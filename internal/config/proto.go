@@ -27,6 +27,8 @@ type Objects struct {
 	RecoveryData string
 	// Maintenance has the manual maintenance of a backup's pools, by resource name.
 	Maintenance map[string]*pb.ManualMaintenance
+	// Locks has the locks of a backup's pools, by resource name.
+	Locks map[string]*pb.PoolLock
 	// NodeSettings is empty unless the file is an automatic backup.
 	NodeSettings string
 	// NodeAddresses are for FormatBackup, and come back as Backup.Nodes.
@@ -59,6 +61,9 @@ func ParseProto(file string, data []byte) (*Objects, error) {
 	o.Sources, o.NodeSettings = sources, d.nodeSettings
 	for _, m := range d.maintenance {
 		o.addMaintenance(api.PoolName(m.Pool), m.toProto())
+	}
+	for _, l := range d.locks {
+		o.addLock(api.PoolName(l.Pool), l.toProto())
 	}
 	for i := range d.Pools {
 		o.Pools = append(o.Pools, sources.Message(&d.Pools[i]))

@@ -142,6 +142,10 @@ func newFileApply(s *session.Session, opts *applyOptions) (*fileApply, error) {
 // warnOfIgnoredBackupData names the parts of a backup that only restore sends.
 func warnOfIgnoredBackupData(s *session.Session, doc *session.Document, file string) {
 	for _, p := range doc.Pools {
+		if doc.Locks[p.GetName()] != nil {
+			s.Warnf("apply ignores the backup's lock of pool %s: use `doproxy restore`, or run `doproxy rollout pause %[1]s`",
+				output.PoolID(p.GetName()))
+		}
 		if doc.Maintenance[p.GetName()] != nil {
 			s.Warnf("apply ignores the backup's maintenance of pool %s: use `doproxy restore`, or run `doproxy maintenance on %[1]s`",
 				output.PoolID(p.GetName()))

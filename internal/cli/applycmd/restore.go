@@ -120,6 +120,7 @@ func newFileRestore(s *session.Session, opts *restoreOptions) (*fileRestore, err
 		p := req.GetPool()
 		req.DeleteDnsRecords = p == nil && len(opts.origin.withdrawn) > 0
 		req.FromBackup = true
+		req.RestoredLock = doc.Locks[p.GetName()]
 		req.RestoredMaintenance = doc.Maintenance[p.GetName()]
 	}
 	return &fileRestore{fileChange: f, recoveryData: doc.RecoveryData}, nil

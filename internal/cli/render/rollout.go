@@ -84,7 +84,16 @@ func RolloutText(st output.Style, now time.Time, m *doproxyv1.WatchRolloutRespon
 	if r.GetProtected() > 0 {
 		line(same, view.KeptText(r))
 	}
+	if r.GetLock() != nil {
+		line(st.Yellow, LockText(r, "is"))
+	}
 	return b.String()
+}
+
+// LockText describes the lock of a rollout's pool, which must have one. verb is "is" or "would be".
+func LockText(r *doproxyv1.Rollout, verb string) string {
+	return fmt.Sprintf("%s: the pool %s %s. Other callers cannot deploy until `doproxy rollout resume %[1]s`.",
+		view.RolloutPool(r), verb, api.LockFromProto(r.GetLock()))
 }
 
 // UnverifiedWarning returns a warning if the guard has no evidence that a release works, and otherwise "".

@@ -124,9 +124,13 @@ func listGenerations(s *session.Session, pool string, secrets bool) (*doproxyv1.
 func rolloutPauseCommand(c *session.CLI) *cobra.Command {
 	req := &doproxyv1.PauseRolloutRequest{}
 	cmd := &cobra.Command{
-		Use: "pause POOL", Short: "Pause a rollout; scaling and self-healing continue",
+		Use: "pause POOL", Short: "Pause a rollout, or lock an idle pool against other callers",
 		Long: `Pause a rollout in progress. Failed droplets are still replaced, and the pool still scales.
-Template changes made during the pause wait too.`,
+Template changes made during the pause wait too.
+
+If no rollout is in progress, lock the pool until doproxy rollout resume.
+Releases of other callers then exit with code 4, and store nothing. Your own
+releases still run, and so do rollbacks, self-healing and scaling.`,
 		Example: "  doproxy rollout pause web --reason \"errors in the log\"",
 	}
 	cmd.Flags().StringVar(&req.Reason, "reason", "", "reason to show in the status")
@@ -134,6 +138,9 @@ Template changes made during the pause wait too.`,
 	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
 		req.Name = api.RolloutName(output.PoolID(args[0]))
 		r, err := s.PauseRollout(s.Ctx, req)
+		if r.GetLock() != nil && r.GetPause() == nil {
+			return finishChange(s, steer, "lock", rolloutChange{rollout: r}, err)
+		}
 		return finishChange(s, steer, "pause", rolloutChange{rollout: r}, err)
 	})
 	return cmd
@@ -142,11 +149,14 @@ Template changes made during the pause wait too.`,
 func rolloutResumeCommand(c *session.CLI) *cobra.Command {
 	req := &doproxyv1.ResumeRolloutRequest{}
 	cmd := &cobra.Command{
-		Use: "resume POOL", Short: "Resume or start a paused rollout and wait for it",
+		Use: "resume POOL", Short: "Resume or start a paused rollout, or unlock a pool",
 		Long: `Resume a rollout that was paused, is waiting for a manual start, or had an inconclusive
 canary. An inconclusive canary is evaluated again.
 
-A failed release command runs again. If its outcome is unknown, --release-command is required.`,
+A failed release command runs again. If its outcome is unknown, --release-command is required.
+
+If nothing is paused, unlock the pool. Only the caller who locked it, or an
+admin, may do that.`,
 		Example: "  doproxy rollout resume web\n  doproxy rollout resume web --release-command skip",
 	}
 	cmd.Flags().StringVar(&req.ReleaseCommand, "release-command", "", "`ACTION` for a release command that did not succeed: retry or skip")
@@ -156,9 +166,21 @@ A failed release command runs again. If its outcome is unknown, --release-comman
 	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
 		req.Name = api.RolloutName(output.PoolID(args[0]))
 		r, err := s.ResumeRollout(s.Ctx, req)
-		return finishChange(s, steer, "resume", rolloutChange{rollout: r, operation: r.GetOperation()}, err)
+		if r.GetUnlocked() {
+			return finishChange(s, changeFlags{dryRun: steer.dryRun}, "unlock", rolloutChange{rollout: r}, err)
+		}
+		return finishChange(s, steer, "resume", rolloutChange{rollout: r, operation: r.GetOperation(), notes: noteLock(r)}, err)
 	})
 	return cmd
+}
+
+// noteLock says that resuming a rollout has not ended its pool's lock.
+func noteLock(r *doproxyv1.Rollout) []string {
+	if r.GetLock() == nil {
+		return nil
+	}
+	return []string{fmt.Sprintf("the pool stays locked by %s: another `doproxy rollout resume %s` unlocks it",
+		output.Sanitize(r.GetLock().GetCaller()), view.RolloutPool(r))}
 }
 
 func rolloutPromoteCommand(c *session.CLI) *cobra.Command {
@@ -338,6 +360,10 @@ func changeText(st output.Style, verb, pool string, done rolloutChange, dryRun b
 	case "pause":
 		text = fmt.Sprintf("%s: the rollout of generation %d %s until `doproxy rollout resume %s`.\n", pool, generation,
 			output.If(dryRun, "would be paused", "is paused"), pool)
+	case "lock":
+		text = st.Text(render.LockText(output.Sanitized(done.rollout), output.If(dryRun, "would be", "is")) + "\n")
+	case "unlock":
+		text = fmt.Sprintf("%s: the pool %s.\n", pool, output.If(dryRun, "would be unlocked", "is unlocked"))
 	case "resume":
 		text = fmt.Sprintf("%s: the rollout of generation %d %s.\n", pool, generation, output.If(dryRun, "would continue", "continues"))
 	case "promote":

@@ -19,6 +19,9 @@ func digestOf(st *inventory.State) string {
 		if p.ManualMaintenance != nil {
 			parts["maintenance "+p.Name] = p.ManualMaintenance
 		}
+		if p.Lock != nil {
+			parts["lock "+p.Name] = p.Lock
+		}
 		if !p.Autoscaling.ChangesSize() {
 			parts["size "+p.Name] = p.Desired
 		}

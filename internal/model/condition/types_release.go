@@ -7,6 +7,7 @@ const (
 	RolloutAwaitsProbe         inventory.EventType = "rollout.awaits_probe"
 	RolloutContainersKilled    inventory.EventType = "rollout.containers_killed"
 	RolloutFailed              inventory.EventType = "rollout.failed"
+	RolloutLocked              inventory.EventType = "rollout.locked"
 	RolloutOutage              inventory.EventType = "rollout.outage"
 	RolloutPaused              inventory.EventType = "rollout.paused"
 	RolloutReplacementsStopped inventory.EventType = "rollout.replacements_stopped"
@@ -27,6 +28,7 @@ const (
 	RolloutRestarted    inventory.EventType = "rollout.restarted"
 	RolloutResumed      inventory.EventType = "rollout.resumed"
 	RolloutUndone       inventory.EventType = "rollout.undone"
+	RolloutUnlocked     inventory.EventType = "rollout.unlocked"
 	RolloutUnverified   inventory.EventType = "rollout.unverified"
 	ReleaseInherited    inventory.EventType = "release.inherited"
 	ReleaseStarted      inventory.EventType = "release.started"
@@ -59,6 +61,13 @@ var releaseTypes = []Entry{
 		Paging:  Paging{AddsImpact: true},
 		Guide:   Guide{Links: []Link{ToLogs, ToReleases}, Actions: []Action{ResumeRollout, Undo}, ReplacesFix: true},
 		Traits:  FailedRelease,
+	},
+	{
+		Type: RolloutLocked, Kind: EventAndCondition, Severity: Info,
+		Meaning:  "A caller has locked a pool, so the releases of other callers are rejected.",
+		Fix:      "That caller or an admin unlocks it with doproxy rollout resume POOL.",
+		Paging:   Paging{Never: true},
+		Progress: Unrelated,
 	},
 	{
 		Type: RolloutOutage, Kind: Condition, Severity: Warning, Tone: Failure,
@@ -165,6 +174,7 @@ var releaseTypes = []Entry{
 	{Type: RolloutRestarted, Kind: Event, Meaning: "Replacement of all droplets is requested."},
 	{Type: RolloutResumed, Kind: Event, Tone: Success, Meaning: "A rollout is resumed."},
 	{Type: RolloutUndone, Kind: Event, Tone: Caution, Meaning: "A pool is rolled back manually."},
+	{Type: RolloutUnlocked, Kind: Event, Meaning: "A request ends a pool's lock."},
 	{
 		Type: RolloutUnverified, Kind: Event, Tone: Caution,
 		Meaning: "A rollout completes without evidence that its requests succeed, or while they fail. Check the application.",

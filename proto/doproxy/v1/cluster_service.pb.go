@@ -1858,6 +1858,9 @@ type ApplyRequest struct {
 	// droplets that run another release. Its outcome "complete" therefore does not show that requests
 	// succeed. What is stored does not depend on this field, so a bad change is still rolled back.
 	AwaitServingOnly bool `protobuf:"varint,26,opt,name=await_serving_only,json=awaitServingOnly,proto3" json:"await_serving_only,omitempty"`
+	// The pool's lock in a backup. It applies again, unless the pool is locked or was unlocked since.
+	// Requires the ADMIN role.
+	RestoredLock *PoolLock `protobuf:"bytes,140,opt,name=restored_lock,json=restoredLock,proto3" json:"restored_lock,omitempty"`
 	// A new pool may have no droplets although desired is unset, as if its file says "min: 0".
 	// Unlike a desired of 0, this does not shrink a pool that exists.
 	AllowEmpty bool `protobuf:"varint,130,opt,name=allow_empty,json=allowEmpty,proto3" json:"allow_empty,omitempty"`
@@ -2009,6 +2012,13 @@ func (x *ApplyRequest) GetAwaitServingOnly() bool {
 		return x.AwaitServingOnly
 	}
 	return false
+}
+
+func (x *ApplyRequest) GetRestoredLock() *PoolLock {
+	if x != nil {
+		return x.RestoredLock
+	}
+	return nil
 }
 
 func (x *ApplyRequest) GetAllowEmpty() bool {
@@ -3626,7 +3636,7 @@ var File_doproxy_v1_cluster_service_proto protoreflect.FileDescriptor
 const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\n" +
 	" doproxy/v1/cluster_service.proto\x12\n" +
-	"doproxy.v1\x1a\x17doproxy/v1/access.proto\x1a\x1adoproxy/v1/resources.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x19google/api/resource.proto\x1a\x1egoogle/protobuf/duration.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe9\x01\n" +
+	"doproxy.v1\x1a\x17doproxy/v1/access.proto\x1a\x1adoproxy/v1/resources.proto\x1a\x18doproxy/v1/rollout.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x19google/api/resource.proto\x1a\x1egoogle/protobuf/duration.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe9\x01\n" +
 	"\x0eSilenceRequest\x12\x17\n" +
 	"\x04pool\x18\x01 \x01(\tB\x03\xe0A\x01R\x04pool\x12\x17\n" +
 	"\x04node\x18\x02 \x01(\tB\x03\xe0A\x01R\x04node\x12:\n" +
@@ -3775,7 +3785,7 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\x06filter\x18\x03 \x01(\v2\x17.doproxy.v1.EventFilterB\x03\xe0A\x01R\x06filter\"X\n" +
 	"\x13WatchEventsResponse\x12)\n" +
 	"\x06events\x18\x01 \x03(\v2\x11.doproxy.v1.EventR\x06events\x12\x16\n" +
-	"\x06missed\x18\x02 \x01(\x03R\x06missed\"\x83\x06\n" +
+	"\x06missed\x18\x02 \x01(\x03R\x06missed\"\xc4\x06\n" +
 	"\fApplyRequest\x12&\n" +
 	"\x04pool\x18\x01 \x01(\v2\x10.doproxy.v1.PoolH\x00R\x04pool\x122\n" +
 	"\bsettings\x18\x02 \x01(\v2\x14.doproxy.v1.SettingsH\x00R\bsettings\x12\x17\n" +
@@ -3793,7 +3803,8 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x18 \x01(\tB\x03\xe0A\x01R\trequestId\x12U\n" +
 	"\x14restored_maintenance\x18\x19 \x01(\v2\x1d.doproxy.v1.ManualMaintenanceB\x03\xe0A\x01R\x13restoredMaintenance\x121\n" +
-	"\x12await_serving_only\x18\x1a \x01(\bB\x03\xe0A\x01R\x10awaitServingOnly\x12%\n" +
+	"\x12await_serving_only\x18\x1a \x01(\bB\x03\xe0A\x01R\x10awaitServingOnly\x12?\n" +
+	"\rrestored_lock\x18\x8c\x01 \x01(\v2\x14.doproxy.v1.PoolLockB\x03\xe0A\x01R\frestoredLock\x12%\n" +
 	"\vallow_empty\x18\x82\x01 \x01(\bB\x03\xe0A\x01R\n" +
 	"allowEmpty\x120\n" +
 	"\x11remove_safeguards\x18x \x01(\bB\x03\xe0A\x01R\x10removeSafeguards\x12\"\n" +
@@ -4028,10 +4039,11 @@ var file_doproxy_v1_cluster_service_proto_goTypes = []any{
 	(*DnsRecord)(nil),                       // 60: doproxy.v1.DnsRecord
 	(*Diagnosis)(nil),                       // 61: doproxy.v1.Diagnosis
 	(*ManualMaintenance)(nil),               // 62: doproxy.v1.ManualMaintenance
-	(*FieldChange)(nil),                     // 63: doproxy.v1.FieldChange
-	(*Forecast)(nil),                        // 64: doproxy.v1.Forecast
-	(*fieldmaskpb.FieldMask)(nil),           // 65: google.protobuf.FieldMask
-	(*Difference)(nil),                      // 66: doproxy.v1.Difference
+	(*PoolLock)(nil),                        // 63: doproxy.v1.PoolLock
+	(*FieldChange)(nil),                     // 64: doproxy.v1.FieldChange
+	(*Forecast)(nil),                        // 65: doproxy.v1.Forecast
+	(*fieldmaskpb.FieldMask)(nil),           // 66: google.protobuf.FieldMask
+	(*Difference)(nil),                      // 67: doproxy.v1.Difference
 }
 var file_doproxy_v1_cluster_service_proto_depIdxs = []int32{
 	49, // 0: doproxy.v1.SilenceRequest.duration:type_name -> google.protobuf.Duration
@@ -4065,71 +4077,72 @@ var file_doproxy_v1_cluster_service_proto_depIdxs = []int32{
 	53, // 28: doproxy.v1.ApplyRequest.pool:type_name -> doproxy.v1.Pool
 	57, // 29: doproxy.v1.ApplyRequest.settings:type_name -> doproxy.v1.Settings
 	62, // 30: doproxy.v1.ApplyRequest.restored_maintenance:type_name -> doproxy.v1.ManualMaintenance
-	28, // 31: doproxy.v1.ApplyResponse.pool:type_name -> doproxy.v1.PoolChange
-	29, // 32: doproxy.v1.ApplyResponse.settings:type_name -> doproxy.v1.SettingsChange
-	53, // 33: doproxy.v1.PoolChange.pool:type_name -> doproxy.v1.Pool
-	63, // 34: doproxy.v1.PoolChange.changes:type_name -> doproxy.v1.FieldChange
-	64, // 35: doproxy.v1.PoolChange.forecast:type_name -> doproxy.v1.Forecast
-	57, // 36: doproxy.v1.SettingsChange.settings:type_name -> doproxy.v1.Settings
-	63, // 37: doproxy.v1.SettingsChange.changes:type_name -> doproxy.v1.FieldChange
-	53, // 38: doproxy.v1.ExportResponse.pool:type_name -> doproxy.v1.Pool
-	57, // 39: doproxy.v1.ExportResponse.settings:type_name -> doproxy.v1.Settings
-	8,  // 40: doproxy.v1.ExportResponse.acme_account:type_name -> doproxy.v1.AcmeAccountBackup
-	7,  // 41: doproxy.v1.ExportResponse.site_certificate:type_name -> doproxy.v1.SiteCertificateBackup
-	57, // 42: doproxy.v1.UpdateSettingsRequest.settings:type_name -> doproxy.v1.Settings
-	65, // 43: doproxy.v1.UpdateSettingsRequest.update_mask:type_name -> google.protobuf.FieldMask
-	58, // 44: doproxy.v1.PauseResponse.pause:type_name -> doproxy.v1.Pause
-	55, // 45: doproxy.v1.ConfirmScaleInResponse.conditions:type_name -> doproxy.v1.Condition
-	66, // 46: doproxy.v1.VerifyResponse.differences:type_name -> doproxy.v1.Difference
-	42, // 47: doproxy.v1.VerifyResponse.unanswered:type_name -> doproxy.v1.Unanswered
-	53, // 48: doproxy.v1.RebuildResponse.pools:type_name -> doproxy.v1.Pool
-	50, // 49: doproxy.v1.BackupStatus.create_time:type_name -> google.protobuf.Timestamp
-	48, // 50: doproxy.v1.RotateSecretKeyResponse.pools:type_name -> doproxy.v1.Reencryption
-	17, // 51: doproxy.v1.ClusterService.GetStatus:input_type -> doproxy.v1.GetStatusRequest
-	21, // 52: doproxy.v1.ClusterService.ListEvents:input_type -> doproxy.v1.ListEventsRequest
-	24, // 53: doproxy.v1.ClusterService.WatchEvents:input_type -> doproxy.v1.WatchEventsRequest
-	26, // 54: doproxy.v1.ClusterService.Apply:input_type -> doproxy.v1.ApplyRequest
-	30, // 55: doproxy.v1.ClusterService.Export:input_type -> doproxy.v1.ExportRequest
-	32, // 56: doproxy.v1.ClusterService.GetSettings:input_type -> doproxy.v1.GetSettingsRequest
-	33, // 57: doproxy.v1.ClusterService.UpdateSettings:input_type -> doproxy.v1.UpdateSettingsRequest
-	5,  // 58: doproxy.v1.ClusterService.ListSiteCertificates:input_type -> doproxy.v1.ListSiteCertificatesRequest
-	9,  // 59: doproxy.v1.ClusterService.RestoreSiteCertificates:input_type -> doproxy.v1.RestoreSiteCertificatesRequest
-	11, // 60: doproxy.v1.ClusterService.RenewSiteCertificate:input_type -> doproxy.v1.RenewSiteCertificateRequest
-	13, // 61: doproxy.v1.ClusterService.RotateAcmeAccount:input_type -> doproxy.v1.RotateAcmeAccountRequest
-	15, // 62: doproxy.v1.ClusterService.RestoreRecoveryData:input_type -> doproxy.v1.RestoreRecoveryDataRequest
-	46, // 63: doproxy.v1.ClusterService.RotateSecretKey:input_type -> doproxy.v1.RotateSecretKeyRequest
-	34, // 64: doproxy.v1.ClusterService.Pause:input_type -> doproxy.v1.PauseRequest
-	36, // 65: doproxy.v1.ClusterService.Resume:input_type -> doproxy.v1.ResumeRequest
-	38, // 66: doproxy.v1.ClusterService.ConfirmScaleIn:input_type -> doproxy.v1.ConfirmScaleInRequest
-	40, // 67: doproxy.v1.ClusterService.Verify:input_type -> doproxy.v1.VerifyRequest
-	43, // 68: doproxy.v1.ClusterService.Rebuild:input_type -> doproxy.v1.RebuildRequest
-	3,  // 69: doproxy.v1.ClusterService.TestWebhook:input_type -> doproxy.v1.TestWebhookRequest
-	1,  // 70: doproxy.v1.ClusterService.Silence:input_type -> doproxy.v1.SilenceRequest
-	18, // 71: doproxy.v1.ClusterService.GetStatus:output_type -> doproxy.v1.GetStatusResponse
-	23, // 72: doproxy.v1.ClusterService.ListEvents:output_type -> doproxy.v1.ListEventsResponse
-	25, // 73: doproxy.v1.ClusterService.WatchEvents:output_type -> doproxy.v1.WatchEventsResponse
-	27, // 74: doproxy.v1.ClusterService.Apply:output_type -> doproxy.v1.ApplyResponse
-	31, // 75: doproxy.v1.ClusterService.Export:output_type -> doproxy.v1.ExportResponse
-	57, // 76: doproxy.v1.ClusterService.GetSettings:output_type -> doproxy.v1.Settings
-	57, // 77: doproxy.v1.ClusterService.UpdateSettings:output_type -> doproxy.v1.Settings
-	6,  // 78: doproxy.v1.ClusterService.ListSiteCertificates:output_type -> doproxy.v1.ListSiteCertificatesResponse
-	10, // 79: doproxy.v1.ClusterService.RestoreSiteCertificates:output_type -> doproxy.v1.RestoreSiteCertificatesResponse
-	12, // 80: doproxy.v1.ClusterService.RenewSiteCertificate:output_type -> doproxy.v1.RenewSiteCertificateResponse
-	14, // 81: doproxy.v1.ClusterService.RotateAcmeAccount:output_type -> doproxy.v1.RotateAcmeAccountResponse
-	16, // 82: doproxy.v1.ClusterService.RestoreRecoveryData:output_type -> doproxy.v1.RestoreRecoveryDataResponse
-	47, // 83: doproxy.v1.ClusterService.RotateSecretKey:output_type -> doproxy.v1.RotateSecretKeyResponse
-	35, // 84: doproxy.v1.ClusterService.Pause:output_type -> doproxy.v1.PauseResponse
-	37, // 85: doproxy.v1.ClusterService.Resume:output_type -> doproxy.v1.ResumeResponse
-	39, // 86: doproxy.v1.ClusterService.ConfirmScaleIn:output_type -> doproxy.v1.ConfirmScaleInResponse
-	41, // 87: doproxy.v1.ClusterService.Verify:output_type -> doproxy.v1.VerifyResponse
-	44, // 88: doproxy.v1.ClusterService.Rebuild:output_type -> doproxy.v1.RebuildResponse
-	4,  // 89: doproxy.v1.ClusterService.TestWebhook:output_type -> doproxy.v1.TestWebhookResponse
-	2,  // 90: doproxy.v1.ClusterService.Silence:output_type -> doproxy.v1.SilenceResponse
-	71, // [71:91] is the sub-list for method output_type
-	51, // [51:71] is the sub-list for method input_type
-	51, // [51:51] is the sub-list for extension type_name
-	51, // [51:51] is the sub-list for extension extendee
-	0,  // [0:51] is the sub-list for field type_name
+	63, // 31: doproxy.v1.ApplyRequest.restored_lock:type_name -> doproxy.v1.PoolLock
+	28, // 32: doproxy.v1.ApplyResponse.pool:type_name -> doproxy.v1.PoolChange
+	29, // 33: doproxy.v1.ApplyResponse.settings:type_name -> doproxy.v1.SettingsChange
+	53, // 34: doproxy.v1.PoolChange.pool:type_name -> doproxy.v1.Pool
+	64, // 35: doproxy.v1.PoolChange.changes:type_name -> doproxy.v1.FieldChange
+	65, // 36: doproxy.v1.PoolChange.forecast:type_name -> doproxy.v1.Forecast
+	57, // 37: doproxy.v1.SettingsChange.settings:type_name -> doproxy.v1.Settings
+	64, // 38: doproxy.v1.SettingsChange.changes:type_name -> doproxy.v1.FieldChange
+	53, // 39: doproxy.v1.ExportResponse.pool:type_name -> doproxy.v1.Pool
+	57, // 40: doproxy.v1.ExportResponse.settings:type_name -> doproxy.v1.Settings
+	8,  // 41: doproxy.v1.ExportResponse.acme_account:type_name -> doproxy.v1.AcmeAccountBackup
+	7,  // 42: doproxy.v1.ExportResponse.site_certificate:type_name -> doproxy.v1.SiteCertificateBackup
+	57, // 43: doproxy.v1.UpdateSettingsRequest.settings:type_name -> doproxy.v1.Settings
+	66, // 44: doproxy.v1.UpdateSettingsRequest.update_mask:type_name -> google.protobuf.FieldMask
+	58, // 45: doproxy.v1.PauseResponse.pause:type_name -> doproxy.v1.Pause
+	55, // 46: doproxy.v1.ConfirmScaleInResponse.conditions:type_name -> doproxy.v1.Condition
+	67, // 47: doproxy.v1.VerifyResponse.differences:type_name -> doproxy.v1.Difference
+	42, // 48: doproxy.v1.VerifyResponse.unanswered:type_name -> doproxy.v1.Unanswered
+	53, // 49: doproxy.v1.RebuildResponse.pools:type_name -> doproxy.v1.Pool
+	50, // 50: doproxy.v1.BackupStatus.create_time:type_name -> google.protobuf.Timestamp
+	48, // 51: doproxy.v1.RotateSecretKeyResponse.pools:type_name -> doproxy.v1.Reencryption
+	17, // 52: doproxy.v1.ClusterService.GetStatus:input_type -> doproxy.v1.GetStatusRequest
+	21, // 53: doproxy.v1.ClusterService.ListEvents:input_type -> doproxy.v1.ListEventsRequest
+	24, // 54: doproxy.v1.ClusterService.WatchEvents:input_type -> doproxy.v1.WatchEventsRequest
+	26, // 55: doproxy.v1.ClusterService.Apply:input_type -> doproxy.v1.ApplyRequest
+	30, // 56: doproxy.v1.ClusterService.Export:input_type -> doproxy.v1.ExportRequest
+	32, // 57: doproxy.v1.ClusterService.GetSettings:input_type -> doproxy.v1.GetSettingsRequest
+	33, // 58: doproxy.v1.ClusterService.UpdateSettings:input_type -> doproxy.v1.UpdateSettingsRequest
+	5,  // 59: doproxy.v1.ClusterService.ListSiteCertificates:input_type -> doproxy.v1.ListSiteCertificatesRequest
+	9,  // 60: doproxy.v1.ClusterService.RestoreSiteCertificates:input_type -> doproxy.v1.RestoreSiteCertificatesRequest
+	11, // 61: doproxy.v1.ClusterService.RenewSiteCertificate:input_type -> doproxy.v1.RenewSiteCertificateRequest
+	13, // 62: doproxy.v1.ClusterService.RotateAcmeAccount:input_type -> doproxy.v1.RotateAcmeAccountRequest
+	15, // 63: doproxy.v1.ClusterService.RestoreRecoveryData:input_type -> doproxy.v1.RestoreRecoveryDataRequest
+	46, // 64: doproxy.v1.ClusterService.RotateSecretKey:input_type -> doproxy.v1.RotateSecretKeyRequest
+	34, // 65: doproxy.v1.ClusterService.Pause:input_type -> doproxy.v1.PauseRequest
+	36, // 66: doproxy.v1.ClusterService.Resume:input_type -> doproxy.v1.ResumeRequest
+	38, // 67: doproxy.v1.ClusterService.ConfirmScaleIn:input_type -> doproxy.v1.ConfirmScaleInRequest
+	40, // 68: doproxy.v1.ClusterService.Verify:input_type -> doproxy.v1.VerifyRequest
+	43, // 69: doproxy.v1.ClusterService.Rebuild:input_type -> doproxy.v1.RebuildRequest
+	3,  // 70: doproxy.v1.ClusterService.TestWebhook:input_type -> doproxy.v1.TestWebhookRequest
+	1,  // 71: doproxy.v1.ClusterService.Silence:input_type -> doproxy.v1.SilenceRequest
+	18, // 72: doproxy.v1.ClusterService.GetStatus:output_type -> doproxy.v1.GetStatusResponse
+	23, // 73: doproxy.v1.ClusterService.ListEvents:output_type -> doproxy.v1.ListEventsResponse
+	25, // 74: doproxy.v1.ClusterService.WatchEvents:output_type -> doproxy.v1.WatchEventsResponse
+	27, // 75: doproxy.v1.ClusterService.Apply:output_type -> doproxy.v1.ApplyResponse
+	31, // 76: doproxy.v1.ClusterService.Export:output_type -> doproxy.v1.ExportResponse
+	57, // 77: doproxy.v1.ClusterService.GetSettings:output_type -> doproxy.v1.Settings
+	57, // 78: doproxy.v1.ClusterService.UpdateSettings:output_type -> doproxy.v1.Settings
+	6,  // 79: doproxy.v1.ClusterService.ListSiteCertificates:output_type -> doproxy.v1.ListSiteCertificatesResponse
+	10, // 80: doproxy.v1.ClusterService.RestoreSiteCertificates:output_type -> doproxy.v1.RestoreSiteCertificatesResponse
+	12, // 81: doproxy.v1.ClusterService.RenewSiteCertificate:output_type -> doproxy.v1.RenewSiteCertificateResponse
+	14, // 82: doproxy.v1.ClusterService.RotateAcmeAccount:output_type -> doproxy.v1.RotateAcmeAccountResponse
+	16, // 83: doproxy.v1.ClusterService.RestoreRecoveryData:output_type -> doproxy.v1.RestoreRecoveryDataResponse
+	47, // 84: doproxy.v1.ClusterService.RotateSecretKey:output_type -> doproxy.v1.RotateSecretKeyResponse
+	35, // 85: doproxy.v1.ClusterService.Pause:output_type -> doproxy.v1.PauseResponse
+	37, // 86: doproxy.v1.ClusterService.Resume:output_type -> doproxy.v1.ResumeResponse
+	39, // 87: doproxy.v1.ClusterService.ConfirmScaleIn:output_type -> doproxy.v1.ConfirmScaleInResponse
+	41, // 88: doproxy.v1.ClusterService.Verify:output_type -> doproxy.v1.VerifyResponse
+	44, // 89: doproxy.v1.ClusterService.Rebuild:output_type -> doproxy.v1.RebuildResponse
+	4,  // 90: doproxy.v1.ClusterService.TestWebhook:output_type -> doproxy.v1.TestWebhookResponse
+	2,  // 91: doproxy.v1.ClusterService.Silence:output_type -> doproxy.v1.SilenceResponse
+	72, // [72:92] is the sub-list for method output_type
+	52, // [52:72] is the sub-list for method input_type
+	52, // [52:52] is the sub-list for extension type_name
+	52, // [52:52] is the sub-list for extension extendee
+	0,  // [0:52] is the sub-list for field type_name
 }
 
 func init() { file_doproxy_v1_cluster_service_proto_init() }
@@ -4139,6 +4152,7 @@ func file_doproxy_v1_cluster_service_proto_init() {
 	}
 	file_doproxy_v1_access_proto_init()
 	file_doproxy_v1_resources_proto_init()
+	file_doproxy_v1_rollout_proto_init()
 	file_doproxy_v1_cluster_service_proto_msgTypes[17].OneofWrappers = []any{}
 	file_doproxy_v1_cluster_service_proto_msgTypes[18].OneofWrappers = []any{}
 	file_doproxy_v1_cluster_service_proto_msgTypes[25].OneofWrappers = []any{

@@ -351,6 +351,8 @@ type Pool struct {
 	// if it takes no requests of its own, or the address is unknown. Set only by GetStatus, and unset
 	// by older versions.
 	Url *string `protobuf:"bytes,97,opt,name=url,proto3,oneof" json:"url,omitempty"`
+	// The lock that PauseRollout put on the pool, if any.
+	Lock *PoolLock `protobuf:"bytes,170,opt,name=lock,proto3" json:"lock,omitempty"`
 	// The maintenance that SetMaintenance began, if any. Clients also get the maintenance page while
 	// backend.maintenance.enabled is set.
 	ManualMaintenance *ManualMaintenance `protobuf:"bytes,98,opt,name=manual_maintenance,json=manualMaintenance,proto3" json:"manual_maintenance,omitempty"`
@@ -722,6 +724,13 @@ func (x *Pool) GetUrl() string {
 		return *x.Url
 	}
 	return ""
+}
+
+func (x *Pool) GetLock() *PoolLock {
+	if x != nil {
+		return x.Lock
+	}
+	return nil
 }
 
 func (x *Pool) GetManualMaintenance() *ManualMaintenance {
@@ -7636,7 +7645,7 @@ var File_doproxy_v1_resources_proto protoreflect.FileDescriptor
 const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\n" +
 	"\x1adoproxy/v1/resources.proto\x12\n" +
-	"doproxy.v1\x1a\x1cdoproxy/v1/autoscaling.proto\x1a\x18doproxy/v1/rollout.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x19google/api/resource.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe0\x14\n" +
+	"doproxy.v1\x1a\x1cdoproxy/v1/autoscaling.proto\x1a\x18doproxy/v1/rollout.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x19google/api/resource.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x90\x15\n" +
 	"\x04Pool\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\bR\x04name\x12/\n" +
 	"\x0fhostname_prefix\x18\x02 \x01(\tB\x06\xe0A\x01\xe0A\x05R\x0ehostnamePrefix\x12\"\n" +
@@ -7690,7 +7699,8 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\toperation\x18R \x01(\tB\x03\xe0A\x03H\x01R\toperation\x88\x01\x01\x12C\n" +
 	"\x19steady_cost_hourly_micros\x18Z \x01(\x03B\x03\xe0A\x03H\x02R\x16steadyCostHourlyMicros\x88\x01\x01\x12=\n" +
 	"\tdiagnosis\x18[ \x01(\v2\x15.doproxy.v1.DiagnosisB\x03\xe0A\x03H\x03R\tdiagnosis\x88\x01\x01\x12\x1a\n" +
-	"\x03url\x18a \x01(\tB\x03\xe0A\x03H\x04R\x03url\x88\x01\x01\x12Q\n" +
+	"\x03url\x18a \x01(\tB\x03\xe0A\x03H\x04R\x03url\x88\x01\x01\x12.\n" +
+	"\x04lock\x18\xaa\x01 \x01(\v2\x14.doproxy.v1.PoolLockB\x03\xe0A\x03R\x04lock\x12Q\n" +
 	"\x12manual_maintenance\x18b \x01(\v2\x1d.doproxy.v1.ManualMaintenanceB\x03\xe0A\x03R\x11manualMaintenance:,\xeaA)\n" +
 	"\fdoproxy/Pool\x12\fpools/{pool}*\x05pools2\x04poolB\n" +
 	"\n" +
@@ -8577,9 +8587,10 @@ var file_doproxy_v1_resources_proto_goTypes = []any{
 	(*RolloutPolicy)(nil),         // 87: doproxy.v1.RolloutPolicy
 	(*Rollout)(nil),               // 88: doproxy.v1.Rollout
 	(*StartFailure)(nil),          // 89: doproxy.v1.StartFailure
-	(*durationpb.Duration)(nil),   // 90: google.protobuf.Duration
-	(*AutoscalerForecast)(nil),    // 91: doproxy.v1.AutoscalerForecast
-	(*RolloutForecast)(nil),       // 92: doproxy.v1.RolloutForecast
+	(*PoolLock)(nil),              // 90: doproxy.v1.PoolLock
+	(*durationpb.Duration)(nil),   // 91: google.protobuf.Duration
+	(*AutoscalerForecast)(nil),    // 92: doproxy.v1.AutoscalerForecast
+	(*RolloutForecast)(nil),       // 93: doproxy.v1.RolloutForecast
 }
 var file_doproxy_v1_resources_proto_depIdxs = []int32{
 	10,  // 0: doproxy.v1.Pool.template:type_name -> doproxy.v1.Template
@@ -8608,135 +8619,136 @@ var file_doproxy_v1_resources_proto_depIdxs = []int32{
 	5,   // 23: doproxy.v1.Pool.members:type_name -> doproxy.v1.PoolMembers
 	82,  // 24: doproxy.v1.Pool.kept_expire_time:type_name -> google.protobuf.Timestamp
 	39,  // 25: doproxy.v1.Pool.diagnosis:type_name -> doproxy.v1.Diagnosis
-	4,   // 26: doproxy.v1.Pool.manual_maintenance:type_name -> doproxy.v1.ManualMaintenance
-	82,  // 27: doproxy.v1.ManualMaintenance.start_time:type_name -> google.protobuf.Timestamp
-	8,   // 28: doproxy.v1.VariantStatus.refusal:type_name -> doproxy.v1.VariantRefusal
-	90,  // 29: doproxy.v1.VariantStatus.response_time:type_name -> google.protobuf.Duration
-	82,  // 30: doproxy.v1.VariantRefusal.start_time:type_name -> google.protobuf.Timestamp
-	82,  // 31: doproxy.v1.VariantRefusal.retry_time:type_name -> google.protobuf.Timestamp
-	82,  // 32: doproxy.v1.StagedBackend.apply_time:type_name -> google.protobuf.Timestamp
-	82,  // 33: doproxy.v1.StagedBackend.revert_time:type_name -> google.protobuf.Timestamp
-	15,  // 34: doproxy.v1.Template.variants:type_name -> doproxy.v1.Variant
-	11,  // 35: doproxy.v1.Template.container:type_name -> doproxy.v1.Container
-	65,  // 36: doproxy.v1.Container.env:type_name -> doproxy.v1.Container.EnvEntry
-	14,  // 37: doproxy.v1.Container.registry:type_name -> doproxy.v1.Registry
-	90,  // 38: doproxy.v1.Container.release_timeout:type_name -> google.protobuf.Duration
-	66,  // 39: doproxy.v1.Container.secrets:type_name -> doproxy.v1.Container.SecretsEntry
-	13,  // 40: doproxy.v1.Container.jobs:type_name -> doproxy.v1.Job
-	12,  // 41: doproxy.v1.Container.host_scripts:type_name -> doproxy.v1.HostScripts
-	90,  // 42: doproxy.v1.Job.timeout:type_name -> google.protobuf.Duration
-	90,  // 43: doproxy.v1.Backend.check_interval:type_name -> google.protobuf.Duration
-	21,  // 44: doproxy.v1.Backend.routes:type_name -> doproxy.v1.Route
-	67,  // 45: doproxy.v1.Backend.variables:type_name -> doproxy.v1.Backend.VariablesEntry
-	20,  // 46: doproxy.v1.Backend.split:type_name -> doproxy.v1.SplitTarget
-	28,  // 47: doproxy.v1.Backend.tls:type_name -> doproxy.v1.BackendTls
-	90,  // 48: doproxy.v1.Backend.timeout:type_name -> google.protobuf.Duration
-	90,  // 49: doproxy.v1.Backend.slow_start:type_name -> google.protobuf.Duration
-	68,  // 50: doproxy.v1.Backend.request_headers:type_name -> doproxy.v1.Backend.RequestHeadersEntry
-	69,  // 51: doproxy.v1.Backend.response_headers:type_name -> doproxy.v1.Backend.ResponseHeadersEntry
-	27,  // 52: doproxy.v1.Backend.rate_limit:type_name -> doproxy.v1.RateLimit
-	26,  // 53: doproxy.v1.Backend.maintenance:type_name -> doproxy.v1.Maintenance
-	23,  // 54: doproxy.v1.Backend.access:type_name -> doproxy.v1.AccessRule
-	24,  // 55: doproxy.v1.Backend.redirects:type_name -> doproxy.v1.Redirect
-	25,  // 56: doproxy.v1.Backend.sticky_cookie_options:type_name -> doproxy.v1.CookieOptions
-	17,  // 57: doproxy.v1.Backend.rules:type_name -> doproxy.v1.Rule
-	70,  // 58: doproxy.v1.Backend.request_headers_from:type_name -> doproxy.v1.Backend.RequestHeadersFromEntry
-	22,  // 59: doproxy.v1.Rule.match:type_name -> doproxy.v1.RequestMatch
-	90,  // 60: doproxy.v1.Rule.timeout:type_name -> google.protobuf.Duration
-	90,  // 61: doproxy.v1.Rule.client_timeout:type_name -> google.protobuf.Duration
-	90,  // 62: doproxy.v1.Rule.websocket_timeout:type_name -> google.protobuf.Duration
-	71,  // 63: doproxy.v1.Rule.request_headers:type_name -> doproxy.v1.Rule.RequestHeadersEntry
-	72,  // 64: doproxy.v1.Rule.response_headers:type_name -> doproxy.v1.Rule.ResponseHeadersEntry
-	73,  // 65: doproxy.v1.Rule.add_response_headers:type_name -> doproxy.v1.Rule.AddResponseHeadersEntry
-	74,  // 66: doproxy.v1.Rule.default_response_headers:type_name -> doproxy.v1.Rule.DefaultResponseHeadersEntry
-	19,  // 67: doproxy.v1.Rule.cors:type_name -> doproxy.v1.Cors
-	27,  // 68: doproxy.v1.Rule.rate_limit:type_name -> doproxy.v1.RateLimit
-	18,  // 69: doproxy.v1.Rule.respond:type_name -> doproxy.v1.FixedResponse
-	90,  // 70: doproxy.v1.Cors.max_age:type_name -> google.protobuf.Duration
-	22,  // 71: doproxy.v1.Route.match:type_name -> doproxy.v1.RequestMatch
-	75,  // 72: doproxy.v1.RequestMatch.headers:type_name -> doproxy.v1.RequestMatch.HeadersEntry
-	76,  // 73: doproxy.v1.RequestMatch.headers_contain:type_name -> doproxy.v1.RequestMatch.HeadersContainEntry
-	77,  // 74: doproxy.v1.RequestMatch.query:type_name -> doproxy.v1.RequestMatch.QueryEntry
-	78,  // 75: doproxy.v1.AccessRule.basic_auth:type_name -> doproxy.v1.AccessRule.BasicAuthEntry
-	90,  // 76: doproxy.v1.CookieOptions.max_age:type_name -> google.protobuf.Duration
-	90,  // 77: doproxy.v1.Maintenance.retry_after:type_name -> google.protobuf.Duration
-	90,  // 78: doproxy.v1.RateLimit.period:type_name -> google.protobuf.Duration
-	90,  // 79: doproxy.v1.Policy.boot_deadline:type_name -> google.protobuf.Duration
-	90,  // 80: doproxy.v1.Policy.drain_deadline:type_name -> google.protobuf.Duration
-	90,  // 81: doproxy.v1.Policy.max_age:type_name -> google.protobuf.Duration
-	30,  // 82: doproxy.v1.Policy.maintenance_window:type_name -> doproxy.v1.MaintenanceWindow
-	90,  // 83: doproxy.v1.Policy.stream_drain_deadline:type_name -> google.protobuf.Duration
-	90,  // 84: doproxy.v1.MaintenanceWindow.duration:type_name -> google.protobuf.Duration
-	82,  // 85: doproxy.v1.CreateBackoff.retry_time:type_name -> google.protobuf.Timestamp
-	82,  // 86: doproxy.v1.CreateBackoff.stop_time:type_name -> google.protobuf.Timestamp
-	0,   // 87: doproxy.v1.Droplet.phase:type_name -> doproxy.v1.Phase
-	82,  // 88: doproxy.v1.Droplet.phase_time:type_name -> google.protobuf.Timestamp
-	82,  // 89: doproxy.v1.Droplet.create_time:type_name -> google.protobuf.Timestamp
-	82,  // 90: doproxy.v1.Droplet.serve_time:type_name -> google.protobuf.Timestamp
-	35,  // 91: doproxy.v1.Droplet.health:type_name -> doproxy.v1.ServerHealth
-	82,  // 92: doproxy.v1.Droplet.unhealthy_time:type_name -> google.protobuf.Timestamp
-	34,  // 93: doproxy.v1.Droplet.ejection:type_name -> doproxy.v1.Ejection
-	82,  // 94: doproxy.v1.Ejection.start_time:type_name -> google.protobuf.Timestamp
-	82,  // 95: doproxy.v1.Ejection.end_time:type_name -> google.protobuf.Timestamp
-	82,  // 96: doproxy.v1.Node.start_time:type_name -> google.protobuf.Timestamp
-	82,  // 97: doproxy.v1.Node.haproxy_start_time:type_name -> google.protobuf.Timestamp
-	82,  // 98: doproxy.v1.Node.drain_time:type_name -> google.protobuf.Timestamp
-	82,  // 99: doproxy.v1.Node.silent_time:type_name -> google.protobuf.Timestamp
-	38,  // 100: doproxy.v1.Node.conditions:type_name -> doproxy.v1.Condition
-	37,  // 101: doproxy.v1.Node.regions:type_name -> doproxy.v1.RegionHealth
-	39,  // 102: doproxy.v1.Node.diagnosis:type_name -> doproxy.v1.Diagnosis
-	90,  // 103: doproxy.v1.RegionHealth.latency:type_name -> google.protobuf.Duration
-	79,  // 104: doproxy.v1.Condition.parameters:type_name -> doproxy.v1.Condition.ParametersEntry
-	82,  // 105: doproxy.v1.Condition.start_time:type_name -> google.protobuf.Timestamp
-	1,   // 106: doproxy.v1.Condition.severity:type_name -> doproxy.v1.Severity
-	40,  // 107: doproxy.v1.Diagnosis.problems:type_name -> doproxy.v1.Problem
-	38,  // 108: doproxy.v1.Problem.condition:type_name -> doproxy.v1.Condition
-	38,  // 109: doproxy.v1.Problem.related:type_name -> doproxy.v1.Condition
-	82,  // 110: doproxy.v1.Event.time:type_name -> google.protobuf.Timestamp
-	80,  // 111: doproxy.v1.Event.parameters:type_name -> doproxy.v1.Event.ParametersEntry
-	50,  // 112: doproxy.v1.Settings.limits:type_name -> doproxy.v1.Limits
-	51,  // 113: doproxy.v1.Settings.ingress:type_name -> doproxy.v1.Ingress
-	53,  // 114: doproxy.v1.Settings.notifications:type_name -> doproxy.v1.Notifications
-	46,  // 115: doproxy.v1.Settings.defaults:type_name -> doproxy.v1.Defaults
-	45,  // 116: doproxy.v1.Settings.load_balancers:type_name -> doproxy.v1.LoadBalancers
-	47,  // 117: doproxy.v1.Settings.firewalls:type_name -> doproxy.v1.FirewallSettings
-	43,  // 118: doproxy.v1.Settings.backups:type_name -> doproxy.v1.Backups
-	44,  // 119: doproxy.v1.Settings.warnings:type_name -> doproxy.v1.SettingsWarning
-	90,  // 120: doproxy.v1.LoadBalancers.replace_after:type_name -> google.protobuf.Duration
-	90,  // 121: doproxy.v1.LoadBalancers.drain_timeout:type_name -> google.protobuf.Duration
-	90,  // 122: doproxy.v1.LoadBalancers.max_age:type_name -> google.protobuf.Duration
-	30,  // 123: doproxy.v1.LoadBalancers.maintenance_window:type_name -> doproxy.v1.MaintenanceWindow
-	49,  // 124: doproxy.v1.PoolFirewall.inbound:type_name -> doproxy.v1.InboundRule
-	56,  // 125: doproxy.v1.Ingress.dns:type_name -> doproxy.v1.DnsName
-	90,  // 126: doproxy.v1.Ingress.fail_after:type_name -> google.protobuf.Duration
-	90,  // 127: doproxy.v1.Ingress.settle_after:type_name -> google.protobuf.Duration
-	90,  // 128: doproxy.v1.Ingress.stale_after:type_name -> google.protobuf.Duration
-	90,  // 129: doproxy.v1.Ingress.hold_down:type_name -> google.protobuf.Duration
-	52,  // 130: doproxy.v1.Ingress.https:type_name -> doproxy.v1.Https
-	90,  // 131: doproxy.v1.Https.hsts:type_name -> google.protobuf.Duration
-	54,  // 132: doproxy.v1.Notifications.webhooks:type_name -> doproxy.v1.Webhook
-	2,   // 133: doproxy.v1.Webhook.format:type_name -> doproxy.v1.WebhookFormat
-	1,   // 134: doproxy.v1.Webhook.incidents:type_name -> doproxy.v1.Severity
-	81,  // 135: doproxy.v1.Webhook.headers:type_name -> doproxy.v1.Webhook.HeadersEntry
-	82,  // 136: doproxy.v1.SiteCertificate.issue_time:type_name -> google.protobuf.Timestamp
-	82,  // 137: doproxy.v1.SiteCertificate.expire_time:type_name -> google.protobuf.Timestamp
-	82,  // 138: doproxy.v1.SiteCertificate.renew_time:type_name -> google.protobuf.Timestamp
-	82,  // 139: doproxy.v1.SiteCertificate.retry_time:type_name -> google.protobuf.Timestamp
-	90,  // 140: doproxy.v1.DnsName.ttl:type_name -> google.protobuf.Duration
-	82,  // 141: doproxy.v1.ReservedIp.assign_time:type_name -> google.protobuf.Timestamp
-	82,  // 142: doproxy.v1.ReservedIp.verify_time:type_name -> google.protobuf.Timestamp
-	82,  // 143: doproxy.v1.DnsRecord.create_time:type_name -> google.protobuf.Timestamp
-	82,  // 144: doproxy.v1.Usage.api_reset_time:type_name -> google.protobuf.Timestamp
-	38,  // 145: doproxy.v1.Forecast.conditions:type_name -> doproxy.v1.Condition
-	91,  // 146: doproxy.v1.Forecast.autoscaler:type_name -> doproxy.v1.AutoscalerForecast
-	92,  // 147: doproxy.v1.Forecast.rollout:type_name -> doproxy.v1.RolloutForecast
-	62,  // 148: doproxy.v1.Forecast.variants:type_name -> doproxy.v1.VariantForecast
-	82,  // 149: doproxy.v1.Pause.start_time:type_name -> google.protobuf.Timestamp
-	150, // [150:150] is the sub-list for method output_type
-	150, // [150:150] is the sub-list for method input_type
-	150, // [150:150] is the sub-list for extension type_name
-	150, // [150:150] is the sub-list for extension extendee
-	0,   // [0:150] is the sub-list for field type_name
+	90,  // 26: doproxy.v1.Pool.lock:type_name -> doproxy.v1.PoolLock
+	4,   // 27: doproxy.v1.Pool.manual_maintenance:type_name -> doproxy.v1.ManualMaintenance
+	82,  // 28: doproxy.v1.ManualMaintenance.start_time:type_name -> google.protobuf.Timestamp
+	8,   // 29: doproxy.v1.VariantStatus.refusal:type_name -> doproxy.v1.VariantRefusal
+	91,  // 30: doproxy.v1.VariantStatus.response_time:type_name -> google.protobuf.Duration
+	82,  // 31: doproxy.v1.VariantRefusal.start_time:type_name -> google.protobuf.Timestamp
+	82,  // 32: doproxy.v1.VariantRefusal.retry_time:type_name -> google.protobuf.Timestamp
+	82,  // 33: doproxy.v1.StagedBackend.apply_time:type_name -> google.protobuf.Timestamp
+	82,  // 34: doproxy.v1.StagedBackend.revert_time:type_name -> google.protobuf.Timestamp
+	15,  // 35: doproxy.v1.Template.variants:type_name -> doproxy.v1.Variant
+	11,  // 36: doproxy.v1.Template.container:type_name -> doproxy.v1.Container
+	65,  // 37: doproxy.v1.Container.env:type_name -> doproxy.v1.Container.EnvEntry
+	14,  // 38: doproxy.v1.Container.registry:type_name -> doproxy.v1.Registry
+	91,  // 39: doproxy.v1.Container.release_timeout:type_name -> google.protobuf.Duration
+	66,  // 40: doproxy.v1.Container.secrets:type_name -> doproxy.v1.Container.SecretsEntry
+	13,  // 41: doproxy.v1.Container.jobs:type_name -> doproxy.v1.Job
+	12,  // 42: doproxy.v1.Container.host_scripts:type_name -> doproxy.v1.HostScripts
+	91,  // 43: doproxy.v1.Job.timeout:type_name -> google.protobuf.Duration
+	91,  // 44: doproxy.v1.Backend.check_interval:type_name -> google.protobuf.Duration
+	21,  // 45: doproxy.v1.Backend.routes:type_name -> doproxy.v1.Route
+	67,  // 46: doproxy.v1.Backend.variables:type_name -> doproxy.v1.Backend.VariablesEntry
+	20,  // 47: doproxy.v1.Backend.split:type_name -> doproxy.v1.SplitTarget
+	28,  // 48: doproxy.v1.Backend.tls:type_name -> doproxy.v1.BackendTls
+	91,  // 49: doproxy.v1.Backend.timeout:type_name -> google.protobuf.Duration
+	91,  // 50: doproxy.v1.Backend.slow_start:type_name -> google.protobuf.Duration
+	68,  // 51: doproxy.v1.Backend.request_headers:type_name -> doproxy.v1.Backend.RequestHeadersEntry
+	69,  // 52: doproxy.v1.Backend.response_headers:type_name -> doproxy.v1.Backend.ResponseHeadersEntry
+	27,  // 53: doproxy.v1.Backend.rate_limit:type_name -> doproxy.v1.RateLimit
+	26,  // 54: doproxy.v1.Backend.maintenance:type_name -> doproxy.v1.Maintenance
+	23,  // 55: doproxy.v1.Backend.access:type_name -> doproxy.v1.AccessRule
+	24,  // 56: doproxy.v1.Backend.redirects:type_name -> doproxy.v1.Redirect
+	25,  // 57: doproxy.v1.Backend.sticky_cookie_options:type_name -> doproxy.v1.CookieOptions
+	17,  // 58: doproxy.v1.Backend.rules:type_name -> doproxy.v1.Rule
+	70,  // 59: doproxy.v1.Backend.request_headers_from:type_name -> doproxy.v1.Backend.RequestHeadersFromEntry
+	22,  // 60: doproxy.v1.Rule.match:type_name -> doproxy.v1.RequestMatch
+	91,  // 61: doproxy.v1.Rule.timeout:type_name -> google.protobuf.Duration
+	91,  // 62: doproxy.v1.Rule.client_timeout:type_name -> google.protobuf.Duration
+	91,  // 63: doproxy.v1.Rule.websocket_timeout:type_name -> google.protobuf.Duration
+	71,  // 64: doproxy.v1.Rule.request_headers:type_name -> doproxy.v1.Rule.RequestHeadersEntry
+	72,  // 65: doproxy.v1.Rule.response_headers:type_name -> doproxy.v1.Rule.ResponseHeadersEntry
+	73,  // 66: doproxy.v1.Rule.add_response_headers:type_name -> doproxy.v1.Rule.AddResponseHeadersEntry
+	74,  // 67: doproxy.v1.Rule.default_response_headers:type_name -> doproxy.v1.Rule.DefaultResponseHeadersEntry
+	19,  // 68: doproxy.v1.Rule.cors:type_name -> doproxy.v1.Cors
+	27,  // 69: doproxy.v1.Rule.rate_limit:type_name -> doproxy.v1.RateLimit
+	18,  // 70: doproxy.v1.Rule.respond:type_name -> doproxy.v1.FixedResponse
+	91,  // 71: doproxy.v1.Cors.max_age:type_name -> google.protobuf.Duration
+	22,  // 72: doproxy.v1.Route.match:type_name -> doproxy.v1.RequestMatch
+	75,  // 73: doproxy.v1.RequestMatch.headers:type_name -> doproxy.v1.RequestMatch.HeadersEntry
+	76,  // 74: doproxy.v1.RequestMatch.headers_contain:type_name -> doproxy.v1.RequestMatch.HeadersContainEntry
+	77,  // 75: doproxy.v1.RequestMatch.query:type_name -> doproxy.v1.RequestMatch.QueryEntry
+	78,  // 76: doproxy.v1.AccessRule.basic_auth:type_name -> doproxy.v1.AccessRule.BasicAuthEntry
+	91,  // 77: doproxy.v1.CookieOptions.max_age:type_name -> google.protobuf.Duration
+	91,  // 78: doproxy.v1.Maintenance.retry_after:type_name -> google.protobuf.Duration
+	91,  // 79: doproxy.v1.RateLimit.period:type_name -> google.protobuf.Duration
+	91,  // 80: doproxy.v1.Policy.boot_deadline:type_name -> google.protobuf.Duration
+	91,  // 81: doproxy.v1.Policy.drain_deadline:type_name -> google.protobuf.Duration
+	91,  // 82: doproxy.v1.Policy.max_age:type_name -> google.protobuf.Duration
+	30,  // 83: doproxy.v1.Policy.maintenance_window:type_name -> doproxy.v1.MaintenanceWindow
+	91,  // 84: doproxy.v1.Policy.stream_drain_deadline:type_name -> google.protobuf.Duration
+	91,  // 85: doproxy.v1.MaintenanceWindow.duration:type_name -> google.protobuf.Duration
+	82,  // 86: doproxy.v1.CreateBackoff.retry_time:type_name -> google.protobuf.Timestamp
+	82,  // 87: doproxy.v1.CreateBackoff.stop_time:type_name -> google.protobuf.Timestamp
+	0,   // 88: doproxy.v1.Droplet.phase:type_name -> doproxy.v1.Phase
+	82,  // 89: doproxy.v1.Droplet.phase_time:type_name -> google.protobuf.Timestamp
+	82,  // 90: doproxy.v1.Droplet.create_time:type_name -> google.protobuf.Timestamp
+	82,  // 91: doproxy.v1.Droplet.serve_time:type_name -> google.protobuf.Timestamp
+	35,  // 92: doproxy.v1.Droplet.health:type_name -> doproxy.v1.ServerHealth
+	82,  // 93: doproxy.v1.Droplet.unhealthy_time:type_name -> google.protobuf.Timestamp
+	34,  // 94: doproxy.v1.Droplet.ejection:type_name -> doproxy.v1.Ejection
+	82,  // 95: doproxy.v1.Ejection.start_time:type_name -> google.protobuf.Timestamp
+	82,  // 96: doproxy.v1.Ejection.end_time:type_name -> google.protobuf.Timestamp
+	82,  // 97: doproxy.v1.Node.start_time:type_name -> google.protobuf.Timestamp
+	82,  // 98: doproxy.v1.Node.haproxy_start_time:type_name -> google.protobuf.Timestamp
+	82,  // 99: doproxy.v1.Node.drain_time:type_name -> google.protobuf.Timestamp
+	82,  // 100: doproxy.v1.Node.silent_time:type_name -> google.protobuf.Timestamp
+	38,  // 101: doproxy.v1.Node.conditions:type_name -> doproxy.v1.Condition
+	37,  // 102: doproxy.v1.Node.regions:type_name -> doproxy.v1.RegionHealth
+	39,  // 103: doproxy.v1.Node.diagnosis:type_name -> doproxy.v1.Diagnosis
+	91,  // 104: doproxy.v1.RegionHealth.latency:type_name -> google.protobuf.Duration
+	79,  // 105: doproxy.v1.Condition.parameters:type_name -> doproxy.v1.Condition.ParametersEntry
+	82,  // 106: doproxy.v1.Condition.start_time:type_name -> google.protobuf.Timestamp
+	1,   // 107: doproxy.v1.Condition.severity:type_name -> doproxy.v1.Severity
+	40,  // 108: doproxy.v1.Diagnosis.problems:type_name -> doproxy.v1.Problem
+	38,  // 109: doproxy.v1.Problem.condition:type_name -> doproxy.v1.Condition
+	38,  // 110: doproxy.v1.Problem.related:type_name -> doproxy.v1.Condition
+	82,  // 111: doproxy.v1.Event.time:type_name -> google.protobuf.Timestamp
+	80,  // 112: doproxy.v1.Event.parameters:type_name -> doproxy.v1.Event.ParametersEntry
+	50,  // 113: doproxy.v1.Settings.limits:type_name -> doproxy.v1.Limits
+	51,  // 114: doproxy.v1.Settings.ingress:type_name -> doproxy.v1.Ingress
+	53,  // 115: doproxy.v1.Settings.notifications:type_name -> doproxy.v1.Notifications
+	46,  // 116: doproxy.v1.Settings.defaults:type_name -> doproxy.v1.Defaults
+	45,  // 117: doproxy.v1.Settings.load_balancers:type_name -> doproxy.v1.LoadBalancers
+	47,  // 118: doproxy.v1.Settings.firewalls:type_name -> doproxy.v1.FirewallSettings
+	43,  // 119: doproxy.v1.Settings.backups:type_name -> doproxy.v1.Backups
+	44,  // 120: doproxy.v1.Settings.warnings:type_name -> doproxy.v1.SettingsWarning
+	91,  // 121: doproxy.v1.LoadBalancers.replace_after:type_name -> google.protobuf.Duration
+	91,  // 122: doproxy.v1.LoadBalancers.drain_timeout:type_name -> google.protobuf.Duration
+	91,  // 123: doproxy.v1.LoadBalancers.max_age:type_name -> google.protobuf.Duration
+	30,  // 124: doproxy.v1.LoadBalancers.maintenance_window:type_name -> doproxy.v1.MaintenanceWindow
+	49,  // 125: doproxy.v1.PoolFirewall.inbound:type_name -> doproxy.v1.InboundRule
+	56,  // 126: doproxy.v1.Ingress.dns:type_name -> doproxy.v1.DnsName
+	91,  // 127: doproxy.v1.Ingress.fail_after:type_name -> google.protobuf.Duration
+	91,  // 128: doproxy.v1.Ingress.settle_after:type_name -> google.protobuf.Duration
+	91,  // 129: doproxy.v1.Ingress.stale_after:type_name -> google.protobuf.Duration
+	91,  // 130: doproxy.v1.Ingress.hold_down:type_name -> google.protobuf.Duration
+	52,  // 131: doproxy.v1.Ingress.https:type_name -> doproxy.v1.Https
+	91,  // 132: doproxy.v1.Https.hsts:type_name -> google.protobuf.Duration
+	54,  // 133: doproxy.v1.Notifications.webhooks:type_name -> doproxy.v1.Webhook
+	2,   // 134: doproxy.v1.Webhook.format:type_name -> doproxy.v1.WebhookFormat
+	1,   // 135: doproxy.v1.Webhook.incidents:type_name -> doproxy.v1.Severity
+	81,  // 136: doproxy.v1.Webhook.headers:type_name -> doproxy.v1.Webhook.HeadersEntry
+	82,  // 137: doproxy.v1.SiteCertificate.issue_time:type_name -> google.protobuf.Timestamp
+	82,  // 138: doproxy.v1.SiteCertificate.expire_time:type_name -> google.protobuf.Timestamp
+	82,  // 139: doproxy.v1.SiteCertificate.renew_time:type_name -> google.protobuf.Timestamp
+	82,  // 140: doproxy.v1.SiteCertificate.retry_time:type_name -> google.protobuf.Timestamp
+	91,  // 141: doproxy.v1.DnsName.ttl:type_name -> google.protobuf.Duration
+	82,  // 142: doproxy.v1.ReservedIp.assign_time:type_name -> google.protobuf.Timestamp
+	82,  // 143: doproxy.v1.ReservedIp.verify_time:type_name -> google.protobuf.Timestamp
+	82,  // 144: doproxy.v1.DnsRecord.create_time:type_name -> google.protobuf.Timestamp
+	82,  // 145: doproxy.v1.Usage.api_reset_time:type_name -> google.protobuf.Timestamp
+	38,  // 146: doproxy.v1.Forecast.conditions:type_name -> doproxy.v1.Condition
+	92,  // 147: doproxy.v1.Forecast.autoscaler:type_name -> doproxy.v1.AutoscalerForecast
+	93,  // 148: doproxy.v1.Forecast.rollout:type_name -> doproxy.v1.RolloutForecast
+	62,  // 149: doproxy.v1.Forecast.variants:type_name -> doproxy.v1.VariantForecast
+	82,  // 150: doproxy.v1.Pause.start_time:type_name -> google.protobuf.Timestamp
+	151, // [151:151] is the sub-list for method output_type
+	151, // [151:151] is the sub-list for method input_type
+	151, // [151:151] is the sub-list for extension type_name
+	151, // [151:151] is the sub-list for extension extendee
+	0,   // [0:151] is the sub-list for field type_name
 }
 
 func init() { file_doproxy_v1_resources_proto_init() }

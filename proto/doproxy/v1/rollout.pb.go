@@ -460,8 +460,12 @@ type Rollout struct {
 	// Whether undo_generation is 0 only because the rollback would change nothing but secrets. It is
 	// then possible with UndoRolloutRequest.with_secrets, and undo_caveat describes that.
 	UndoNeedsSecrets bool `protobuf:"varint,46,opt,name=undo_needs_secrets,json=undoNeedsSecrets,proto3" json:"undo_needs_secrets,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The pool's lock, if it has one.
+	Lock *PoolLock `protobuf:"bytes,47,opt,name=lock,proto3" json:"lock,omitempty"`
+	// Whether the request ended the pool's lock. Set only in the response of ResumeRollout.
+	Unlocked      bool `protobuf:"varint,48,opt,name=unlocked,proto3" json:"unlocked,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Rollout) Reset() {
@@ -704,6 +708,84 @@ func (x *Rollout) GetUndoNeedsSecrets() bool {
 	return false
 }
 
+func (x *Rollout) GetLock() *PoolLock {
+	if x != nil {
+		return x.Lock
+	}
+	return nil
+}
+
+func (x *Rollout) GetUnlocked() bool {
+	if x != nil {
+		return x.Unlocked
+	}
+	return false
+}
+
+// A lock that PauseRollout put on an idle pool. Releases of other callers fail with POOL_LOCKED.
+type PoolLock struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Who locked the pool, such as "token:alice".
+	Caller string `protobuf:"bytes,1,opt,name=caller,proto3" json:"caller,omitempty"`
+	// When it was locked.
+	StartTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
+	// The caller's reason, if any.
+	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PoolLock) Reset() {
+	*x = PoolLock{}
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PoolLock) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PoolLock) ProtoMessage() {}
+
+func (x *PoolLock) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PoolLock.ProtoReflect.Descriptor instead.
+func (*PoolLock) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *PoolLock) GetCaller() string {
+	if x != nil {
+		return x.Caller
+	}
+	return ""
+}
+
+func (x *PoolLock) GetStartTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StartTime
+	}
+	return nil
+}
+
+func (x *PoolLock) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 // An ordinary wait of a change, which needs no action. Of several, it is the one that ends last.
 type Wait struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -721,7 +803,7 @@ type Wait struct {
 
 func (x *Wait) Reset() {
 	*x = Wait{}
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[5]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -733,7 +815,7 @@ func (x *Wait) String() string {
 func (*Wait) ProtoMessage() {}
 
 func (x *Wait) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[5]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -746,7 +828,7 @@ func (x *Wait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wait.ProtoReflect.Descriptor instead.
 func (*Wait) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{5}
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Wait) GetReason() string {
@@ -788,7 +870,7 @@ type Evidence struct {
 
 func (x *Evidence) Reset() {
 	*x = Evidence{}
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[6]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -800,7 +882,7 @@ func (x *Evidence) String() string {
 func (*Evidence) ProtoMessage() {}
 
 func (x *Evidence) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[6]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -813,7 +895,7 @@ func (x *Evidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evidence.ProtoReflect.Descriptor instead.
 func (*Evidence) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{6}
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Evidence) GetPool() string {
@@ -859,7 +941,7 @@ type StartFailure struct {
 
 func (x *StartFailure) Reset() {
 	*x = StartFailure{}
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[7]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -871,7 +953,7 @@ func (x *StartFailure) String() string {
 func (*StartFailure) ProtoMessage() {}
 
 func (x *StartFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[7]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -884,7 +966,7 @@ func (x *StartFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartFailure.ProtoReflect.Descriptor instead.
 func (*StartFailure) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{7}
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *StartFailure) GetMessage() string {
@@ -924,7 +1006,7 @@ type RolloutPause struct {
 
 func (x *RolloutPause) Reset() {
 	*x = RolloutPause{}
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[8]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -936,7 +1018,7 @@ func (x *RolloutPause) String() string {
 func (*RolloutPause) ProtoMessage() {}
 
 func (x *RolloutPause) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[8]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -949,7 +1031,7 @@ func (x *RolloutPause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutPause.ProtoReflect.Descriptor instead.
 func (*RolloutPause) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{8}
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RolloutPause) GetStartTime() *timestamppb.Timestamp {
@@ -1017,7 +1099,7 @@ type Generation struct {
 
 func (x *Generation) Reset() {
 	*x = Generation{}
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[9]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1029,7 +1111,7 @@ func (x *Generation) String() string {
 func (*Generation) ProtoMessage() {}
 
 func (x *Generation) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[9]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1042,7 +1124,7 @@ func (x *Generation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Generation.ProtoReflect.Descriptor instead.
 func (*Generation) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{9}
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Generation) GetName() string {
@@ -1167,7 +1249,7 @@ type CanaryAnalysis struct {
 
 func (x *CanaryAnalysis) Reset() {
 	*x = CanaryAnalysis{}
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[10]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1179,7 +1261,7 @@ func (x *CanaryAnalysis) String() string {
 func (*CanaryAnalysis) ProtoMessage() {}
 
 func (x *CanaryAnalysis) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[10]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1192,7 +1274,7 @@ func (x *CanaryAnalysis) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CanaryAnalysis.ProtoReflect.Descriptor instead.
 func (*CanaryAnalysis) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{10}
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CanaryAnalysis) GetTime() *timestamppb.Timestamp {
@@ -1244,7 +1326,7 @@ type CanaryMeasure struct {
 
 func (x *CanaryMeasure) Reset() {
 	*x = CanaryMeasure{}
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[11]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1256,7 +1338,7 @@ func (x *CanaryMeasure) String() string {
 func (*CanaryMeasure) ProtoMessage() {}
 
 func (x *CanaryMeasure) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[11]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1269,7 +1351,7 @@ func (x *CanaryMeasure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CanaryMeasure.ProtoReflect.Descriptor instead.
 func (*CanaryMeasure) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{11}
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CanaryMeasure) GetName() string {
@@ -1341,7 +1423,7 @@ type RolloutForecast struct {
 
 func (x *RolloutForecast) Reset() {
 	*x = RolloutForecast{}
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[12]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1353,7 +1435,7 @@ func (x *RolloutForecast) String() string {
 func (*RolloutForecast) ProtoMessage() {}
 
 func (x *RolloutForecast) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[12]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1366,7 +1448,7 @@ func (x *RolloutForecast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RolloutForecast.ProtoReflect.Descriptor instead.
 func (*RolloutForecast) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{12}
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RolloutForecast) GetGeneration() int64 {
@@ -1445,7 +1527,7 @@ type GuardResult struct {
 
 func (x *GuardResult) Reset() {
 	*x = GuardResult{}
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[13]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1457,7 +1539,7 @@ func (x *GuardResult) String() string {
 func (*GuardResult) ProtoMessage() {}
 
 func (x *GuardResult) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_rollout_proto_msgTypes[13]
+	mi := &file_doproxy_v1_rollout_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1470,7 +1552,7 @@ func (x *GuardResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardResult.ProtoReflect.Descriptor instead.
 func (*GuardResult) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{13}
+	return file_doproxy_v1_rollout_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *GuardResult) GetVerdict() string {
@@ -1533,7 +1615,7 @@ const file_doproxy_v1_rollout_proto_rawDesc = "" +
 	"\bdroplets\x18\x01 \x01(\tB\x03\xe0A\x01R\bdroplets\x12:\n" +
 	"\bduration\x18\x02 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\bduration\x12&\n" +
 	"\fmin_requests\x18\x03 \x01(\x05B\x03\xe0A\x01R\vminRequests\x12:\n" +
-	"\bdeadline\x18\x04 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\bdeadline\"\xae\v\n" +
+	"\bdeadline\x18\x04 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\bdeadline\"\xfe\v\n" +
 	"\aRollout\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\bR\x04name\x12#\n" +
 	"\n" +
@@ -1572,10 +1654,17 @@ const file_doproxy_v1_rollout_proto_rawDesc = "" +
 	"undoCaveat\x12)\n" +
 	"\x04wait\x18, \x01(\v2\x10.doproxy.v1.WaitB\x03\xe0A\x03R\x04wait\x125\n" +
 	"\bevidence\x18- \x01(\v2\x14.doproxy.v1.EvidenceB\x03\xe0A\x03R\bevidence\x121\n" +
-	"\x12undo_needs_secrets\x18. \x01(\bB\x03\xe0A\x03R\x10undoNeedsSecrets:=\xeaA:\n" +
+	"\x12undo_needs_secrets\x18. \x01(\bB\x03\xe0A\x03R\x10undoNeedsSecrets\x12-\n" +
+	"\x04lock\x18/ \x01(\v2\x14.doproxy.v1.PoolLockB\x03\xe0A\x03R\x04lock\x12\x1f\n" +
+	"\bunlocked\x180 \x01(\bB\x03\xe0A\x03R\bunlocked:=\xeaA:\n" +
 	"\x0fdoproxy/Rollout\x12\x14pools/{pool}/rollout*\brollouts2\arolloutB\f\n" +
 	"\n" +
-	"_operation\"~\n" +
+	"_operation\"u\n" +
+	"\bPoolLock\x12\x16\n" +
+	"\x06caller\x18\x01 \x01(\tR\x06caller\x129\n" +
+	"\n" +
+	"start_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"~\n" +
 	"\x04Wait\x12\x1b\n" +
 	"\x06reason\x18\x01 \x01(\tB\x03\xe0A\x03R\x06reason\x12\x1d\n" +
 	"\amessage\x18\x02 \x01(\tB\x03\xe0A\x03R\amessage\x12:\n" +
@@ -1659,59 +1748,62 @@ func file_doproxy_v1_rollout_proto_rawDescGZIP() []byte {
 	return file_doproxy_v1_rollout_proto_rawDescData
 }
 
-var file_doproxy_v1_rollout_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_doproxy_v1_rollout_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_doproxy_v1_rollout_proto_goTypes = []any{
 	(*Healing)(nil),               // 0: doproxy.v1.Healing
 	(*RolloutPolicy)(nil),         // 1: doproxy.v1.RolloutPolicy
 	(*RolloutCheck)(nil),          // 2: doproxy.v1.RolloutCheck
 	(*Canary)(nil),                // 3: doproxy.v1.Canary
 	(*Rollout)(nil),               // 4: doproxy.v1.Rollout
-	(*Wait)(nil),                  // 5: doproxy.v1.Wait
-	(*Evidence)(nil),              // 6: doproxy.v1.Evidence
-	(*StartFailure)(nil),          // 7: doproxy.v1.StartFailure
-	(*RolloutPause)(nil),          // 8: doproxy.v1.RolloutPause
-	(*Generation)(nil),            // 9: doproxy.v1.Generation
-	(*CanaryAnalysis)(nil),        // 10: doproxy.v1.CanaryAnalysis
-	(*CanaryMeasure)(nil),         // 11: doproxy.v1.CanaryMeasure
-	(*RolloutForecast)(nil),       // 12: doproxy.v1.RolloutForecast
-	(*GuardResult)(nil),           // 13: doproxy.v1.GuardResult
-	(*durationpb.Duration)(nil),   // 14: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 15: google.protobuf.Timestamp
+	(*PoolLock)(nil),              // 5: doproxy.v1.PoolLock
+	(*Wait)(nil),                  // 6: doproxy.v1.Wait
+	(*Evidence)(nil),              // 7: doproxy.v1.Evidence
+	(*StartFailure)(nil),          // 8: doproxy.v1.StartFailure
+	(*RolloutPause)(nil),          // 9: doproxy.v1.RolloutPause
+	(*Generation)(nil),            // 10: doproxy.v1.Generation
+	(*CanaryAnalysis)(nil),        // 11: doproxy.v1.CanaryAnalysis
+	(*CanaryMeasure)(nil),         // 12: doproxy.v1.CanaryMeasure
+	(*RolloutForecast)(nil),       // 13: doproxy.v1.RolloutForecast
+	(*GuardResult)(nil),           // 14: doproxy.v1.GuardResult
+	(*durationpb.Duration)(nil),   // 15: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 16: google.protobuf.Timestamp
 }
 var file_doproxy_v1_rollout_proto_depIdxs = []int32{
-	14, // 0: doproxy.v1.Healing.unhealthy_after:type_name -> google.protobuf.Duration
-	14, // 1: doproxy.v1.RolloutPolicy.min_healthy_time:type_name -> google.protobuf.Duration
-	14, // 2: doproxy.v1.RolloutPolicy.healthy_deadline:type_name -> google.protobuf.Duration
-	14, // 3: doproxy.v1.RolloutPolicy.weight_ramp:type_name -> google.protobuf.Duration
+	15, // 0: doproxy.v1.Healing.unhealthy_after:type_name -> google.protobuf.Duration
+	15, // 1: doproxy.v1.RolloutPolicy.min_healthy_time:type_name -> google.protobuf.Duration
+	15, // 2: doproxy.v1.RolloutPolicy.healthy_deadline:type_name -> google.protobuf.Duration
+	15, // 3: doproxy.v1.RolloutPolicy.weight_ramp:type_name -> google.protobuf.Duration
 	2,  // 4: doproxy.v1.RolloutPolicy.checks:type_name -> doproxy.v1.RolloutCheck
-	14, // 5: doproxy.v1.RolloutPolicy.keep_previous:type_name -> google.protobuf.Duration
+	15, // 5: doproxy.v1.RolloutPolicy.keep_previous:type_name -> google.protobuf.Duration
 	3,  // 6: doproxy.v1.RolloutPolicy.canary:type_name -> doproxy.v1.Canary
-	14, // 7: doproxy.v1.Canary.duration:type_name -> google.protobuf.Duration
-	14, // 8: doproxy.v1.Canary.deadline:type_name -> google.protobuf.Duration
-	15, // 9: doproxy.v1.Rollout.phase_time:type_name -> google.protobuf.Timestamp
-	15, // 10: doproxy.v1.Rollout.start_time:type_name -> google.protobuf.Timestamp
-	15, // 11: doproxy.v1.Rollout.progress_time:type_name -> google.protobuf.Timestamp
-	15, // 12: doproxy.v1.Rollout.stall_time:type_name -> google.protobuf.Timestamp
-	8,  // 13: doproxy.v1.Rollout.pause:type_name -> doproxy.v1.RolloutPause
-	10, // 14: doproxy.v1.Rollout.analysis:type_name -> doproxy.v1.CanaryAnalysis
-	13, // 15: doproxy.v1.Rollout.guard:type_name -> doproxy.v1.GuardResult
-	7,  // 16: doproxy.v1.Rollout.start_failure:type_name -> doproxy.v1.StartFailure
-	5,  // 17: doproxy.v1.Rollout.wait:type_name -> doproxy.v1.Wait
-	6,  // 18: doproxy.v1.Rollout.evidence:type_name -> doproxy.v1.Evidence
-	15, // 19: doproxy.v1.Wait.end_time:type_name -> google.protobuf.Timestamp
-	15, // 20: doproxy.v1.RolloutPause.start_time:type_name -> google.protobuf.Timestamp
-	15, // 21: doproxy.v1.Generation.create_time:type_name -> google.protobuf.Timestamp
-	15, // 22: doproxy.v1.Generation.complete_time:type_name -> google.protobuf.Timestamp
-	15, // 23: doproxy.v1.Generation.end_time:type_name -> google.protobuf.Timestamp
-	10, // 24: doproxy.v1.Generation.analysis:type_name -> doproxy.v1.CanaryAnalysis
-	15, // 25: doproxy.v1.CanaryAnalysis.time:type_name -> google.protobuf.Timestamp
-	15, // 26: doproxy.v1.CanaryAnalysis.start_time:type_name -> google.protobuf.Timestamp
-	11, // 27: doproxy.v1.CanaryAnalysis.measures:type_name -> doproxy.v1.CanaryMeasure
-	28, // [28:28] is the sub-list for method output_type
-	28, // [28:28] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	15, // 7: doproxy.v1.Canary.duration:type_name -> google.protobuf.Duration
+	15, // 8: doproxy.v1.Canary.deadline:type_name -> google.protobuf.Duration
+	16, // 9: doproxy.v1.Rollout.phase_time:type_name -> google.protobuf.Timestamp
+	16, // 10: doproxy.v1.Rollout.start_time:type_name -> google.protobuf.Timestamp
+	16, // 11: doproxy.v1.Rollout.progress_time:type_name -> google.protobuf.Timestamp
+	16, // 12: doproxy.v1.Rollout.stall_time:type_name -> google.protobuf.Timestamp
+	9,  // 13: doproxy.v1.Rollout.pause:type_name -> doproxy.v1.RolloutPause
+	11, // 14: doproxy.v1.Rollout.analysis:type_name -> doproxy.v1.CanaryAnalysis
+	14, // 15: doproxy.v1.Rollout.guard:type_name -> doproxy.v1.GuardResult
+	8,  // 16: doproxy.v1.Rollout.start_failure:type_name -> doproxy.v1.StartFailure
+	6,  // 17: doproxy.v1.Rollout.wait:type_name -> doproxy.v1.Wait
+	7,  // 18: doproxy.v1.Rollout.evidence:type_name -> doproxy.v1.Evidence
+	5,  // 19: doproxy.v1.Rollout.lock:type_name -> doproxy.v1.PoolLock
+	16, // 20: doproxy.v1.PoolLock.start_time:type_name -> google.protobuf.Timestamp
+	16, // 21: doproxy.v1.Wait.end_time:type_name -> google.protobuf.Timestamp
+	16, // 22: doproxy.v1.RolloutPause.start_time:type_name -> google.protobuf.Timestamp
+	16, // 23: doproxy.v1.Generation.create_time:type_name -> google.protobuf.Timestamp
+	16, // 24: doproxy.v1.Generation.complete_time:type_name -> google.protobuf.Timestamp
+	16, // 25: doproxy.v1.Generation.end_time:type_name -> google.protobuf.Timestamp
+	11, // 26: doproxy.v1.Generation.analysis:type_name -> doproxy.v1.CanaryAnalysis
+	16, // 27: doproxy.v1.CanaryAnalysis.time:type_name -> google.protobuf.Timestamp
+	16, // 28: doproxy.v1.CanaryAnalysis.start_time:type_name -> google.protobuf.Timestamp
+	12, // 29: doproxy.v1.CanaryAnalysis.measures:type_name -> doproxy.v1.CanaryMeasure
+	30, // [30:30] is the sub-list for method output_type
+	30, // [30:30] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_doproxy_v1_rollout_proto_init() }
@@ -1726,7 +1818,7 @@ func file_doproxy_v1_rollout_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_doproxy_v1_rollout_proto_rawDesc), len(file_doproxy_v1_rollout_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

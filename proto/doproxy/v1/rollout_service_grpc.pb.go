@@ -46,11 +46,13 @@ type RolloutServiceClient interface {
 	// Lists a pool's recent templates, newest first. About ten are kept, or fewer with large user
 	// data.
 	ListGenerations(ctx context.Context, in *ListGenerationsRequest, opts ...grpc.CallOption) (*ListGenerationsResponse, error)
-	// Pauses a rollout. Scaling and the replacement of failed droplets continue. Returns
-	// FAILED_PRECONDITION if no rollout is in progress.
+	// Pauses a rollout. Scaling and the replacement of failed droplets continue. If no rollout is in
+	// progress, it locks the pool against the releases of other callers. A request that names a
+	// generation never locks, and returns FAILED_PRECONDITION instead.
 	PauseRollout(ctx context.Context, in *PauseRolloutRequest, opts ...grpc.CallOption) (*Rollout, error)
 	// Resumes or starts a paused rollout, or the replacements that a bad one has stopped. An
-	// inconclusive canary is evaluated again. Returns FAILED_PRECONDITION if nothing is paused.
+	// inconclusive canary is evaluated again. If nothing is paused, it ends the pool's lock, which
+	// only its owner or an admin may do. Returns FAILED_PRECONDITION if there is no lock either.
 	ResumeRollout(ctx context.Context, in *ResumeRolloutRequest, opts ...grpc.CallOption) (*Rollout, error)
 	// Promotes a canary regardless of its metrics, and resumes the rollout if it is paused. Returns
 	// FAILED_PRECONDITION if there is no canary.
@@ -178,11 +180,13 @@ type RolloutServiceServer interface {
 	// Lists a pool's recent templates, newest first. About ten are kept, or fewer with large user
 	// data.
 	ListGenerations(context.Context, *ListGenerationsRequest) (*ListGenerationsResponse, error)
-	// Pauses a rollout. Scaling and the replacement of failed droplets continue. Returns
-	// FAILED_PRECONDITION if no rollout is in progress.
+	// Pauses a rollout. Scaling and the replacement of failed droplets continue. If no rollout is in
+	// progress, it locks the pool against the releases of other callers. A request that names a
+	// generation never locks, and returns FAILED_PRECONDITION instead.
 	PauseRollout(context.Context, *PauseRolloutRequest) (*Rollout, error)
 	// Resumes or starts a paused rollout, or the replacements that a bad one has stopped. An
-	// inconclusive canary is evaluated again. Returns FAILED_PRECONDITION if nothing is paused.
+	// inconclusive canary is evaluated again. If nothing is paused, it ends the pool's lock, which
+	// only its owner or an admin may do. Returns FAILED_PRECONDITION if there is no lock either.
 	ResumeRollout(context.Context, *ResumeRolloutRequest) (*Rollout, error)
 	// Promotes a canary regardless of its metrics, and resumes the rollout if it is paused. Returns
 	// FAILED_PRECONDITION if there is no canary.

@@ -14,6 +14,7 @@ import (
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
+	"github.com/doproxy/doproxy/server/auth"
 	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
@@ -104,9 +105,9 @@ func (s *Service) decideReencryption(ctx context.Context, st *inventory.State, p
 	case err != nil, maps.Equal(secrets.Values(before), secrets.Values(next.Template.Container)):
 		return d, err
 	case !next.Template.IsEquivalent(&p.Template): // a registry password is no part of a release
-		result.SkipReason = reasonToKeepTemplate(st, p)
+		result.SkipReason = reasonToKeepTemplate(ctx, st, p)
 		for _, linked := range release.Linked(st, p.Name) {
-			if why := reasonToKeepTemplate(st, linked); why != "" {
+			if why := reasonToKeepTemplate(ctx, st, linked); why != "" {
 				result.SkipReason = "linked pool " + linked.Name + ": " + why
 			}
 		}
@@ -127,9 +128,11 @@ func (s *Service) decideReencryption(ctx context.Context, st *inventory.State, p
 }
 
 // reasonToKeepTemplate says why a rollout of the pool's own release is unsafe now, or returns "".
-func reasonToKeepTemplate(st *inventory.State, p *inventory.Pool) string {
+func reasonToKeepTemplate(ctx context.Context, st *inventory.State, p *inventory.Pool) string {
 	run, adopted := p.CurrentRelease().State, running.Compare(st, p)
 	switch {
+	case p.Lock.Excludes(auth.FromContext(ctx).Name):
+		return "it is " + p.Lock.String()
 	case !release.StateOf(st, p).HasEnded():
 		return "its rollout is not complete"
 	case !run.IsDone() && (run != inventory.ReleasePending || len(st.PoolDroplets(p.Name)) > 0):

@@ -43,6 +43,7 @@ func OfHealth(st *inventory.State, now time.Time) (all []inventory.Condition) {
 		all = append(all, rateLimitedCheck(st, p)...)
 		all = append(all, OfHeldRedirect(st, p)...)
 		all = append(all, ofRollout(st, p.Name, now)...)
+		all = append(all, ofLock(p)...)
 		all = append(all, revertedSecrets(p)...)
 		all = append(all, ofShift(st, p, now)...)
 	}
@@ -84,6 +85,14 @@ func ofRollout(st *inventory.State, pool string, now time.Time) (all []inventory
 			"see `doproxy rollout status "+pool+"`, and deploy a fixed release"))
 	}
 	return all
+}
+
+func ofLock(p *inventory.Pool) []inventory.Condition {
+	if p.Lock == nil {
+		return nil
+	}
+	return []inventory.Condition{ofPool(condition.RolloutLocked, p.Name, p.Lock.Since, "releases are "+p.Lock.String(),
+		"`doproxy rollout resume "+p.Name+"` unlocks the pool")}
 }
 
 // plannedDowntime returns a condition if a node was taken out of service on purpose. A drain after a failure is not planned.

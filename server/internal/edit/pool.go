@@ -57,6 +57,7 @@ type PoolRequest struct {
 	maintenance *pb.ManualMaintenance // of a backup
 	ignored     []*pb.PoolWarning     // of input without effect
 	ignoredETag string                // the etag inside the pool of an Apply
+	lock        *inventory.PoolLock   // of a backup
 }
 
 // HasDesired reports whether the request sets the size of the pool.
@@ -76,6 +77,7 @@ func FromApply(v *api.Violations, req *pb.ApplyRequest, lookups releaser.Lookups
 	w.maintenance = req.GetRestoredMaintenance()
 	checkRestoredMaintenance(v, req)
 	w.Lookups = lookups
+	w.lock = restoredLock(v, req)
 	w.ETag = req.GetEtag()
 	w.OrSame = true
 	w.IsInitial = true
@@ -209,6 +211,9 @@ func (e *Editor) updatePool(ctx context.Context, st *inventory.State, p *invento
 	if next, err = w.withRestoredMaintenance(ctx, next); err != nil {
 		return nil, err
 	}
+	if next, err = w.withRestoredLock(ctx, next); err != nil {
+		return nil, err
+	}
 	now := timing.StampNow()
 	intent := release.Intent{Kind: w.Kind, Pool: next, SkipsGuard: w.SkipsGuard, IsRetry: w.IsFile || w.Deploy != nil}
 	writes, err := e.Begin(ctx, st, intent, now, tx)
@@ -303,6 +308,9 @@ func (e *Editor) newPool(ctx context.Context, st *inventory.State, w *PoolReques
 	w.Result.AddTo(next)
 	next, err := w.withRestoredMaintenance(ctx, next)
 	if err != nil {
+		return nil, err
+	}
+	if next, err = w.withRestoredLock(ctx, next); err != nil {
 		return nil, err
 	}
 	guard, taken, err := e.ReadOrdinals(ctx, spec.HostnamePrefix)

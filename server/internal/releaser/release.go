@@ -218,6 +218,9 @@ func (r *Releaser) Begin(ctx context.Context, st *inventory.State, in release.In
 	if err := r.checkLinks(ctx, st, current, w.Pool); err != nil {
 		return release.Writes{}, err
 	}
+	if err := r.guardLocks(ctx, st, in.Kind, w, tx); err != nil {
+		return release.Writes{}, err
+	}
 	if err := guardAccess(ctx, st, current, w.Pool); err != nil {
 		return release.Writes{}, err
 	}

@@ -18,10 +18,10 @@ func rolloutChanged(r *inventory.Rollout, want int64) error {
 			want, r.Pool, r.Generation)}
 }
 
-func noRollout(r *inventory.Rollout, verb string) error {
+func noRollout(r *inventory.Rollout) error {
 	return apierror.RolloutPrecondition(api.ReasonNoRollout, r.Pool,
-		fmt.Sprintf("there is nothing to %s: generation %d of pool %s is rolled out; to start "+
-			"rollouts manually, set rollout.start to manual (doproxy apply)", verb, r.Generation, r.Pool))
+		fmt.Sprintf("there is nothing to pause: generation %d of pool %s is rolled out; to lock the pool, "+
+			"run `doproxy rollout pause %[2]s`", r.Generation, r.Pool))
 }
 
 func rolloutNotPaused(r *inventory.Rollout) error {

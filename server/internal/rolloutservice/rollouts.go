@@ -209,14 +209,17 @@ func changeRollout[M any](ctx context.Context, s *Service, req rolloutRequest, t
 	return out.Result, err
 }
 
-// PauseRollout implements pb.RolloutServiceServer. An existing pause is unchanged.
+// PauseRollout implements pb.RolloutServiceServer. It locks an idle pool. An existing pause or lock is unchanged.
 func (s *Service) PauseRollout(ctx context.Context, req *pb.PauseRolloutRequest) (*pb.Rollout, error) {
 	if err := apierror.CheckReason(req.GetReason()); err != nil {
 		return nil, err
 	}
 	return changeRollout(ctx, s, req, "pause", func(c *rolloutChange) (*pb.Rollout, error) {
-		if c.state().HasEnded() {
-			return nil, noRollout(c.rollout, "pause")
+		switch isIdle := c.state().HasEnded(); {
+		case isIdle && req.GetGeneration() != 0: // as from a button that was pressed too late
+			return nil, noRollout(c.rollout)
+		case isIdle:
+			return s.lock(ctx, c, req.GetReason()), nil
 		}
 		if c.put(s, release.Pause(c.rollout, req.GetReason(), c.now)) {
 			c.event = &inventory.Event{Type: condition.RolloutPaused, Pool: c.pool.Name,
@@ -226,14 +229,18 @@ func (s *Service) PauseRollout(ctx context.Context, req *pb.PauseRolloutRequest)
 	})
 }
 
-// ResumeRollout implements pb.RolloutServiceServer.
+// ResumeRollout implements pb.RolloutServiceServer. It ends a lock only if nothing is paused, so that the lock's owner can retry a
+// release without letting other callers in.
 func (s *Service) ResumeRollout(ctx context.Context, req *pb.ResumeRolloutRequest) (*pb.Rollout, error) {
 	return changeRollout(ctx, s, req, strings.TrimSpace("resume "+req.GetReleaseCommand()), func(c *rolloutChange) (*pb.Rollout, error) {
 		pool, decided, err := resolveRelease(c, req.GetReleaseCommand())
+		isPaused := c.state().NeedsOperator() || decided != "" || release.AreReplacementsStopped(c.rollout)
 		switch {
 		case err != nil:
 			return nil, err
-		case !c.state().NeedsOperator() && decided == "" && !release.AreReplacementsStopped(c.rollout):
+		case !isPaused && c.pool.Lock != nil:
+			return s.unlock(ctx, c)
+		case !isPaused:
 			return nil, rolloutNotPaused(c.rollout)
 		case decided != "" || pool.BootFailure != nil:
 			pool.ClearFailures()

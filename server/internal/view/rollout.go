@@ -58,6 +58,7 @@ func (b *Builder) Rollout(st *inventory.State, p *inventory.Pool, r *inventory.R
 	m.State = string(release.StateWith(st, p, r))
 	hashes := b.hashes.of(p)
 	m.Desired = int32(p.Desired)
+	m.Lock = api.LockToProto(p.Lock)
 	describeUndo(m, st, p, r)
 	for _, d := range st.PoolDroplets(p.Name) {
 		switch {
