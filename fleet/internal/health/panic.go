@@ -96,13 +96,18 @@ func countProofs(p *draft.Pool) (n int) {
 }
 
 // failsAfterRelease reports whether most of the pool went down within an hour after a new template replaced one that had served.
+// A change of the scheduled jobs alone does not count.
 func failsAfterRelease(p *draft.Pool) bool {
 	r := p.Rollout()
 	if r == nil || release.IsInProgress(r) || p.Record().FailingSince.Sub(r.Since) > time.Hour {
 		return false
 	}
 	g := p.View.State.Generation(p.Name(), r.Generation)
-	return g != nil && g.Trigger == inventory.TriggerTemplate && release.LastGood(p.View.State, r) != nil
+	if g == nil || g.Trigger != inventory.TriggerTemplate {
+		return false
+	}
+	target := release.LastGood(p.View.State, r)
+	return target != nil && !release.UndoesOnlyJobs(p.View.State, p.Record(), target)
 }
 
 // reportPanic reports that nothing is replaced although droplets are down.

@@ -151,6 +151,8 @@ func UndoAdvice(st *inventory.State, r *inventory.Rollout) string {
 		return "no earlier release has served, so apply a fixed template"
 	case LastGood(st, r) == nil && Predecessor(st, r) != nil:
 		return "no earlier release has worked, so apply a fixed template"
+	case !IsInProgress(r) && UndoesOnlyJobs(st, p, LastGood(st, r)):
+		return "a rollback would change only the scheduled jobs"
 	}
 	return "roll back with " + UndoCommand(st, p)
 }

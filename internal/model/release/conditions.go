@@ -144,6 +144,8 @@ func returnAdvice(st *inventory.State, r *inventory.Rollout) string {
 	switch {
 	case p == nil, previous == nil, target != nil && target.Template.IsEquivalent(&p.Template):
 		return "deploy a fix"
+	case UndoesOnlyJobs(st, p, cmp.Or(target, previous)):
+		return OnlyJobsAdvice
 	case target == nil && KnownFailure(st, previous) == "": // a linked pool's own rollback
 		return "return to the previous release with " + RollbackCommand(st, p, previous)
 	case target == nil && IsRollback(st, r):

@@ -90,3 +90,22 @@ func ChangesOnlySecrets(before *inventory.Template, after inventory.Template) bo
 	after.Container.Secrets = before.Container.Secrets
 	return after.IsEquivalent(before)
 }
+
+// UndoesOnlyJobs reports whether a rollback to a generation, which may be nil, would change a pool's scheduled jobs and nothing else.
+// That cannot help its clients, and may remove a schedule, so no fix recommends it.
+func UndoesOnlyJobs(st *inventory.State, p *inventory.Pool, target *inventory.Generation) bool {
+	if target == nil || target.Template.Container == nil || p.Template.Container == nil {
+		return false
+	}
+	restored := RolledBackPool(st, Intent{Kind: Undo, Pool: p, Target: target, WithSecrets: UndoesOnlySecrets(p, target)}).Template
+	if restored.IsEquivalent(&p.Template) {
+		return false
+	}
+
+	restored.Container = new(*restored.Container)
+	restored.Container.Jobs = p.Template.Container.Jobs
+	return restored.IsEquivalent(&p.Template)
+}
+
+// OnlyJobsAdvice replaces the advice to make a rollback that UndoesOnlyJobs.
+const OnlyJobsAdvice = "a rollback would change only the scheduled jobs, so check the application, its secrets and the services that it uses"

@@ -13,7 +13,7 @@ import (
 )
 
 // adviseOnDeploy gives a problem after a deploy the fix that follows from the comparison of the two releases.
-func adviseOnDeploy(st *inventory.State, p *inventory.Pool, c *inventory.Condition) {
+func adviseOnDeploy(st *inventory.State, p *inventory.Pool, c *inventory.Condition, now time.Time) {
 	r := release.CurrentRollout(st, p)
 	switch {
 	case mayQueueBeDown(st, r): // the fix names their queue
@@ -21,6 +21,13 @@ func adviseOnDeploy(st *inventory.State, p *inventory.Pool, c *inventory.Conditi
 	case doOnlyOldFail(st, r):
 		c.Message = prose.Sentences(c.Message, "only the old droplets fail")
 		c.Fix = adviseFinishing(r, c.Fix)
+		keepRelease(c)
+	case c.Type == inventory.EventPoolErrors && didOnlyOldFail(st, p, now):
+		c.Message = prose.Sentences(c.Message, "only the old droplets failed, and they have left the pool")
+		c.Fix = "keep the release, and confirm with `doproxy status` that the errors end"
+		keepRelease(c)
+	case release.UndoesOnlyJobs(st, p, release.LastGood(st, r)):
+		c.Message = prose.Sentences(c.Message, "a rollback would change only the scheduled jobs")
 		keepRelease(c)
 	case release.DidRollbackTargetBetter(st, r, failingShare(st, r, c)):
 		c.Fix = adviseRollback(st, p, c.Fix)
@@ -67,7 +74,10 @@ func adviseBeyondLimit(st *inventory.State, p *inventory.Pool, c *inventory.Cond
 	}
 
 	r := release.CurrentRollout(st, p)
-	if release.LastGood(st, r) == nil || doOnlyOldFail(st, r) {
+	if target := release.LastGood(st, r); target == nil || release.UndoesOnlyJobs(st, p, target) {
+		return
+	}
+	if doOnlyOldFail(st, r) || didOnlyOldFail(st, p, now) {
 		return
 	}
 	if release.DidRollbackTargetBetter(st, r, failingShare(st, r, c)) {
@@ -95,6 +105,19 @@ func doOnlyOldFail(st *inventory.State, r *inventory.Rollout) bool {
 		doOldFail = true
 	}
 	return doOldFail
+}
+
+// didOnlyOldFail reports whether the failed requests in a pool's reports are those of the droplets that a complete rollout has just
+// replaced, and nothing shows that its own fail.
+func didOnlyOldFail(st *inventory.State, p *inventory.Pool, now time.Time) bool {
+	r := release.CurrentRollout(st, p)
+	if release.IsInProgress(r) || !release.MayCountReplacedDroplets(st, p, now) {
+		return false
+	}
+	if r.Errors.OldPercent == 0 || r.Errors.NewPercent > 0 {
+		return false
+	}
+	return !slices.ContainsFunc(st.PoolDroplets(p.Name), func(d *inventory.Droplet) bool { return isFailingInService(st, d) })
 }
 
 // mayQueueBeDown reports whether a rollout's old workers fail their health command, and no new one has passed its own. A queue

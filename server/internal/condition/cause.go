@@ -103,11 +103,15 @@ func adviseOnRelease(st *inventory.State, p *inventory.Pool, c *inventory.Condit
 		return
 	}
 	if g.Trigger == inventory.TriggerTemplate && release.LastGood(st, r) != nil {
-		adviseOnDeploy(st, p, c)
+		adviseOnDeploy(st, p, c, now)
 		return
 	}
 
 	target := release.ReturnTarget(st, r)
+	if release.UndoesOnlyJobs(st, p, target) {
+		keepRelease(c)
+		return
+	}
 	if c.Type == inventory.EventPoolErrors && target != nil && failsRequests(st, r, now) {
 		c.Fix = release.ReturnAdvice(st, r)
 		c.Parameters = map[string]string{condition.ParameterGeneration: fmt.Sprint(g.Number)}
