@@ -108,4 +108,5 @@ func UndoesOnlyJobs(st *inventory.State, p *inventory.Pool, target *inventory.Ge
 }
 
 // OnlyJobsAdvice replaces the advice to make a rollback that UndoesOnlyJobs.
-const OnlyJobsAdvice = "a rollback would change only the scheduled jobs, so check the application, its secrets and the services that it uses"
+const OnlyJobsAdvice = "a rollback would change only the scheduled jobs, " +
+	"so check the application, its secrets and the services that it uses"
