@@ -198,3 +198,16 @@ func TestMaintenanceOffWaitsForSecretsThatWereSetMeanwhile(t *testing.T) {
 		})
 	})
 }
+
+func TestMaintenanceOffRecommendsNoRollbackOfJobs(t *testing.T) {
+	run(t, shop("min: 2"), func(s site) {
+		s.expect(0, "maintenance on shop")
+		const job = "jobs: [{name: report, cron: '0 3 * * *', command: [report]}], release_command"
+		s.expect(0, s.applying(strings.Replace(shop("min: 2"), "release_command", job, 1)))
+		s.script("shop", "v1", failsAll)
+
+		clients := s.StartClients("shop")
+		defer clients.Stop()
+		s.wantNone(s.expect(4, "maintenance off shop", "only the scheduled jobs"), "doproxy rollback")
+	})
+}

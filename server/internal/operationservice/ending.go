@@ -150,7 +150,7 @@ func (e *ending) failingError(st *inventory.State, p *inventory.Pool, evidence *
 	case p.Worker:
 		fix = "check the queue that the workers use, and see `doproxy logs --app --pool " + p.Name + "`"
 	case e.step.WatchesRequests && e.step.Kind == change.MaintenanceOff:
-		fix = "its release was deployed during maintenance: " + logs + ", or run " + release.UndoCommand(st, p)
+		fix = "its release was deployed during maintenance: " + logs + "; " + release.UndoAdvice(st, r)
 	case e.step.WatchesRequests:
 		fix = "if you changed the backend, apply the previous one; otherwise " + logs
 	}

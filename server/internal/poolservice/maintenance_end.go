@@ -59,8 +59,9 @@ func (s *Service) endMaintenance(st *inventory.State, p *inventory.Pool, caller 
 	d.Result = &pb.SetMaintenanceResponse{Pool: view.PoolSummary(st, next), Changed: true}
 	d.Result.Notes = slices.Concat(noteUnresponsive(st), noteOtherStop(st, ended.Pool))
 	if step.WatchesRequests && !step.AwaitsChecks {
+		r := release.CurrentRollout(st, p)
 		d.Result.Notes = append(d.Result.Notes, fmt.Sprintf("no probe has tested generation %d, which was deployed during maintenance. "+
-			"If it fails, run %s", release.CurrentRollout(st, p).Generation, release.UndoCommand(st, p)))
+			"If it fails, %s", r.Generation, release.UndoAdvice(st, r)))
 	}
 	return d, nil
 }
