@@ -85,6 +85,8 @@ func (s *Sim) callUnit(d *droplet, r *http.Request) (status int, body any) {
 		return http.StatusUnauthorized, nil
 	case r.URL.Path == unit.JobPath:
 		return s.callJob(d, r, now)
+	case r.URL.Path == unit.CommandPath:
+		return s.callCommand(d, r, now)
 	case r.Method == http.MethodPost:
 		if status = s.actOnUnit(d, r, now); d.Behaviour.Container.DropResponses {
 			return 0, nil

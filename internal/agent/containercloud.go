@@ -44,5 +44,13 @@ func (c containerCloud) userData(ctx context.Context, r cloud.CreateRequest) (st
 	if err != nil {
 		return "", err
 	}
-	return container.UserData(st, p, stored, plain), nil
+	return container.UserData(st, p, generationOf(st, p, r.Names[0]), stored, plain), nil
+}
+
+// generationOf returns the generation of a droplet that is being created. During a rollout, that may be the previous one.
+func generationOf(st *inventory.State, p *inventory.Pool, name string) int64 {
+	if d := st.Droplets.Get(name); d != nil {
+		return max(d.Generation, 1)
+	}
+	return inventory.CurrentGeneration(st, p)
 }

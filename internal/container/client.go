@@ -2,6 +2,7 @@
 package container
 
 import (
+	"bytes"
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
@@ -90,6 +91,12 @@ func (c Client) Job(ctx context.Context, t Target, name, run string, start bool)
 	return call[unit.JobStatus](ctx, c, t, method, unit.JobPath+"?"+url.Values{"name": {name}, "run": {run}}.Encode())
 }
 
+// Command starts, stops or only queries a one-off command, and returns its state. The error is ErrNotFound if the unit is too old.
+func (c Client) Command(ctx context.Context, t Target, run string, request unit.CommandRequest) (unit.JobStatus, error) {
+	body, _ := json.Marshal(request) // strings and numbers cannot fail
+	return send[unit.JobStatus](ctx, c, t, http.MethodPost, unit.CommandPath+"?"+url.Values{"run": {run}}.Encode(), body)
+}
+
 // IsListening reports whether a droplet's application accepts connections.
 func (c Client) IsListening(ctx context.Context, t Target, port uint16) bool {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
@@ -114,14 +121,18 @@ func (c Client) After(ctx context.Context, t Target, source unit.Source, cursor 
 	return call[unit.LogPage](ctx, c, t, http.MethodGet, unit.LogsPath+"?"+query.Encode())
 }
 
-func call[T any](ctx context.Context, c Client, t Target, method, path string) (result T, err error) {
+func call[T any](ctx context.Context, c Client, t Target, method, path string) (T, error) {
+	return send[T](ctx, c, t, method, path, nil)
+}
+
+func send[T any](ctx context.Context, c Client, t Target, method, path string, body []byte) (result T, err error) {
 	if !t.Address.IsValid() {
 		return result, errors.New("the droplet has no private address yet")
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	address := netip.AddrPortFrom(t.Address, unit.Port).String()
-	request, err := http.NewRequestWithContext(ctx, method, "http://"+address+path, http.NoBody)
+	request, err := http.NewRequestWithContext(ctx, method, "http://"+address+path, bytes.NewReader(body))
 	if err != nil {
 		return result, err
 	}

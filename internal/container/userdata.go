@@ -2,6 +2,7 @@ package container
 
 import (
 	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/doproxy/doproxy/internal/container/unit"
@@ -18,13 +19,18 @@ const (
 )
 
 // UserData returns the cloud-init configuration for a droplet of a pool. stored is the container of the droplet's template, and plain its
-// copy with decrypted secrets. The result contains them, so it must not be stored or logged.
-func UserData(st *inventory.State, p *inventory.Pool, stored, plain *inventory.Container) string {
+// copy with decrypted secrets. The result contains them, so it must not be stored or logged. generation is the droplet's.
+func UserData(st *inventory.State, p *inventory.Pool, generation int64, stored, plain *inventory.Container) string {
 	c := configOf(plain)
 	c.Token = Token(st.Meta, p.Name)
 	c.ReleaseID = stored.ReleaseID()
 	c.Wait = release.MustWait(st, p, stored)
-	c.IsWorker = p.Worker // it counts toward the reserve
+
+	// These count toward the reserve.
+	c.IsWorker = p.Worker
+	c.ReleaseEnv = map[string]string{
+		"DOPROXY_POOL": p.Name, "DOPROXY_RELEASE": strconv.FormatInt(generation, 10), "DOPROXY_IMAGE_DIGEST": stored.Digest,
+	}
 	return c.UserData()
 }
 

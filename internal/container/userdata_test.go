@@ -2,6 +2,7 @@ package container_test
 
 import (
 	"encoding/ascii85"
+	"encoding/hex"
 	"math/rand/v2"
 	"reflect"
 	"sort"
@@ -34,9 +35,10 @@ func TestUserData(t *testing.T) {
 		Password: awkwardText, Command: stored.Command, Port: 3000, Env: stored.Env, Secrets: plain.Secrets,
 		ReleaseID: stored.ReleaseID(), ReleaseCommand: stored.ReleaseCommand, ReleaseSeconds: 600,
 		Entrypoint: stored.Entrypoint, Init: stored.Init, MemoryMiB: 1536, StopSignal: "SIGINT",
+		ReleaseEnv: map[string]string{"DOPROXY_POOL": "web", "DOPROXY_RELEASE": "7", "DOPROXY_IMAGE_DIGEST": stored.Digest},
 	}
 	for _, want.Wait = range []bool{true, false} {
-		text := container.UserData(state, pool, &stored, &plain)
+		text := container.UserData(state, pool, 7, &stored, &plain)
 		if got, _ := unit.ParseUserData(text); !reflect.DeepEqual(got, want) {
 			t.Errorf("got %+v\nwant %+v", got, want)
 		}
@@ -57,7 +59,7 @@ func TestSizeLimit(t *testing.T) {
 	ascii85.Encode(text, random)
 	for size := 32 << 10; size < len(text); size += 1 << 10 {
 		c := &inventory.Container{Image: "shop", Secrets: map[string]string{"A": string(text[:size])}}
-		switch x, rendered := container.SizeViolation(c), len(container.UserData(state, new(inventory.Pool), c, c)); {
+		switch x, rendered := container.SizeViolation(c), len(container.UserData(state, new(inventory.Pool), 1, c, c)); {
 		case x != nil && size == 32<<10:
 			t.Errorf("the documented 32 KiB of secrets do not fit: %v", x)
 		case x == nil && rendered > 64<<10:
@@ -83,7 +85,11 @@ func TestLargestReleasedPool(t *testing.T) {
 	if c.RuntimeVersion = 1; container.SizeViolation(c) != nil {
 		t.Error("the pool cannot get the new defaults")
 	}
-	size := len(container.UserData(state, &inventory.Pool{PoolSpec: inventory.PoolSpec{Worker: true}}, c, c))
+	// The release's variables are as long as they can be, and compress badly.
+	pool := &inventory.Pool{PoolSpec: inventory.PoolSpec{Name: hex.EncodeToString(random[:20]), Worker: true}}
+	pinned := *c
+	pinned.Digest = "sha256:" + hex.EncodeToString(random[20:52])
+	size := len(container.UserData(state, pool, 1_000_000, &pinned, c))
 	t.Log(size, "bytes of user data")
 	if size > 64<<10 {
 		t.Errorf("the user data has %d bytes: shorten the unit", size)

@@ -4,6 +4,18 @@ package unit
 // job is busy. The response is 404 for a job that is not in the Config, and before version 3.
 const JobPath = "/job"
 
+// CommandPath (POST) takes a CommandRequest, and returns the JobStatus of a one-off command. Its parameter run is an ID of letters, digits
+// and hyphens. The command's output stays out of AppLog. The response is 404 before version 9.
+const CommandPath = "/command"
+
+// CommandRequest says what to do with a one-off command. The zero value only asks for its status.
+type CommandRequest struct {
+	// Start starts the command, unless the run has started or was stopped before.
+	Start *Job `json:"start,omitempty"`
+	// Stop kills the command with SIGKILL. A run that has not started fails, and never starts.
+	Stop bool `json:"stop,omitempty"`
+}
+
 // Job is a command that the unit runs on request.
 type Job struct {
 	Command []string `json:"command"`

@@ -10,8 +10,8 @@ const Port = 7439
 // Version is that of the protocol which new droplets speak. A droplet keeps its unit for life, so a version may only add to the protocol,
 // and clients must support all earlier ones. The first units report no version. Version 2 adds KillApp, version 3 JobPath,
 // version 4 CrashLog and the host scripts, version 5 clean exits and ReleaseStatus.LeftProcesses, version 6 connections, version 7
-// Status.Listeners, and version 8 the health command.
-const Version = 8
+// Status.Listeners, version 8 the health command, and version 9 CommandPath.
+const Version = 9
 
 // A worker's exit with code 0 is clean if it ran for SteadyRun, or did so in one of its two runs before. It restarts after a second, and
 // stays Running and healthy meanwhile. Status.CleanExits counts those of the last CleanExitWindow.

@@ -31,6 +31,8 @@ type Config struct {
 	Port     uint16            `json:"port,omitempty"` // zero publishes no port
 	Env      map[string]string `json:"env,omitempty"`
 	Secrets  map[string]string `json:"secrets,omitempty"`
+	// ReleaseEnv describes the release. The image's variables, Env and Secrets override it.
+	ReleaseEnv map[string]string `json:"release_env,omitempty"`
 
 	Entrypoint []string `json:"entrypoint,omitempty"`
 	Init       *bool    `json:"init,omitempty"`

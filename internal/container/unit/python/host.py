@@ -85,7 +85,7 @@ class Host:
             write_synced(self.disk / "installed")
         if not self.succeeds("podman", "network", "exists", NETWORK):
             self.run("podman", "network", "create", "--disable-dns", "--subnet", SUBNET, NETWORK)
-        jobs = ["job-" + name for name in self.config.get("jobs", {})]
+        jobs = [path.name for path in self.disk.glob("job-*")]  # each job and one-off command that ever started
         self.run("podman", "rm", "--force", "--ignore", "--volumes", "app", "release", *jobs)  # those of a unit that was killed
         self.succeeds("useradd", "--system", "do-agent")  # RULES name it, and its package may be installed later
         self.block_metadata()
@@ -124,7 +124,9 @@ class Host:
         self.block_metadata()
         self.inspect()
         port = self.config.get("port")
-        env = {**({"PORT": port} if port else {}), **self.config.get("env", {}), **self.config.get("secrets", {})}
+        in_image = [entry.split("=")[0] for entry in self.image.get("Env") or []]
+        env = {key: value for key, value in self.config.get("release_env", {}).items() if key not in in_image}
+        env |= {**({"PORT": port} if port else {}), **self.config.get("env", {}), **self.config.get("secrets", {})}
         options = [f"--env={key}={value}" for key, value in env.items()]
         if port and publish:
             options.append(f"--publish={self.address}:{port}:{port}")

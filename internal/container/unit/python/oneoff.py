@@ -1,4 +1,4 @@
-"""Implements `doproxy run`. It is a process of the SSH session, so the unit's port never accepts a command."""
+"""Implements `doproxy run`. It is a process of the SSH session, which gives it input and a terminal."""
 import contextlib
 import fcntl
 import json

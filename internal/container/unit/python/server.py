@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import oneoff
-from jobs import Job
+from jobs import Commands, Job
 from logs import MAX_LINES
 from supervisor import Unit
 from system import JSON, read_config, spawn
@@ -33,6 +33,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         query = dict(urllib.parse.parse_qsl(url.query))
         if url.path == "/job" and query.get("name") in self.server.jobs and "run" in query:
             return 200, self.server.jobs[query["name"]].status(query["run"], start=self.command == "POST")
+        if request == "POST /command" and query.get("run", "").replace("-", "").isalnum():
+            return 200, self.server.commands.status(query["run"], json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
         if request == "GET /logs":
             try:
                 return 200, unit.logs[query["source"]].page(int(query.get("tail", MAX_LINES)), query.get("after"))
@@ -72,6 +74,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
 class Server(socketserver.ThreadingTCPServer):
     unit: Unit
     jobs: dict[str, Job]
+    commands: Commands
     allow_reuse_address = daemon_threads = True
     request_queue_size = 64
 
@@ -94,6 +97,7 @@ def main(config: str, port: str, *packages: str) -> None:
     server.unit = unit
     oneoff.write_launcher(unit.host, config)
     server.jobs = {name: Job(unit, name) for name in unit.config.get("jobs", {})}
+    server.commands = Commands(unit)
     supervisor = spawn(unit.supervise)
     spawn(server.serve_forever)
     signal.signal(signal.SIGTERM, lambda *_: unit.shut_down())

@@ -17,7 +17,7 @@ from memory import OOMKills
 from options import stop_signal
 from system import JSON, Failure, spawn, write_synced
 
-VERSION = 8  # of the protocol
+VERSION = 9  # of the protocol
 HEALTHY_AFTER = 5  # seconds
 FIRST_DELAY, MAX_DELAY = 1, 15
 STEADY_RUN, CLEAN_EXIT_WINDOW = 3, 180  # seconds; see SteadyRun in protocol.go
@@ -172,13 +172,13 @@ class Unit:
             self.release = result
             self.save("release", result)
 
-    def run_once(self, name: str, command: list[str], seconds: int, log: Log) -> JSON:
-        """Runs a command in its own container, and returns the result."""
+    def run_once(self, name: str, command: list[str], seconds: int, log: Log, is_stopped: Callable[[], bool] = bool) -> JSON:
+        """Runs a command in its own container, and returns the result. It is killed after its seconds, or once is_stopped says so."""
         deadline = float("inf")
         try:
             self.host.create(name, command, publish=False)
             deadline = time.monotonic() + seconds
-            code = self.host.attach(name, log, lambda: time.monotonic() > deadline and signal.SIGKILL)
+            code = self.host.attach(name, log, lambda: (time.monotonic() > deadline or is_stopped()) and signal.SIGKILL)
         except (Failure, OSError) as error:
             log.add(f"cannot create the container: {error}")
             code = 125
