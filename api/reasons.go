@@ -130,7 +130,8 @@ const (
 	ReasonNothingHeld = "NOTHING_HELD"
 	// ReasonNotHeld says that the scale-in guard does not hold one of the droplets named.
 	ReasonNotHeld = "NOT_HELD"
-	// ReasonJobBlocked means that a job's previous run has not ended, or that its pool is scaled to zero.
+	// ReasonJobBlocked means that a job's previous run has not ended, or that its pool is scaled to zero, has its work stopped, or
+	// runs too many one-off commands.
 	ReasonJobBlocked = "JOB_BLOCKED"
 	// ReasonLastNode says that no other node serves.
 	ReasonLastNode = "LAST_NODE"

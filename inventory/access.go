@@ -64,7 +64,7 @@ type Token struct {
 	Creator string    `json:"creator,omitempty"`
 	// Expires is when the token ends by itself; zero is never.
 	Expires time.Time `json:"expires,omitzero"`
-	// AllowApply lets an operator apply its Pools. Older versions ignore it, and so deny that.
+	// AllowApply lets an operator apply its Pools, and run one-off commands in them. Older versions ignore it, and so deny that.
 	AllowApply bool `json:"allow_apply,omitempty"`
 	// InvitationHash replaces Hash in a token that can only be exchanged for a client certificate. Hash is then empty, so older versions
 	// reject the token.

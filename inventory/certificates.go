@@ -58,6 +58,8 @@ type Certificate struct {
 	Authority string `json:"authority,omitempty"`
 	// SSHKey is the holder's public key. It grants nothing until an administrator installs it.
 	SSHKey string `json:"ssh_key,omitempty"`
+	// AllowApply is that of the invitation from which the certificate came: see Token.AllowApply.
+	AllowApply bool `json:"allow_apply,omitempty"`
 
 	Mod Revision `json:"-"`
 

@@ -189,7 +189,16 @@ func (s *State) ignoredBy(known int) (found ignored) {
 			add(siteCertificateKind, c)
 		}
 	}
+	s.addActiveOneOffs(add)
 	return found
+}
+
+func (s *State) addActiveOneOffs(add func(*Kind, Record)) {
+	for h := range s.Jobs.Values() {
+		if h.OneOff != nil && h.IsActive() {
+			add(jobKind, h)
+		}
+	}
 }
 
 // asked returns a record as it is, or nil if there is none. isAsked is false for records of kinds without features.
@@ -207,6 +216,8 @@ func (s *State) asked(kind *Kind, names []string) (value []byte, isAsked bool) {
 		return encodeIfAny(s.SiteCertificates.Get(names[0])), true
 	case memberKind:
 		return encodeIfAny(s.Members.Get(names[0])), true
+	case jobKind:
+		return encodeIfAny(s.Jobs.Get(strings.Join(names, "/"))), true
 	case RestartKind:
 		return encodeIfAny(s.Restart), true
 	}
@@ -279,6 +290,8 @@ func featureText(path, of string) string {
 	switch folder, member, _ := strings.Cut(path, "/"); {
 	case of == "":
 		return member
+	case path == "jobs/one_off":
+		return "the one-off command " + of
 	case folder == "pools":
 		return member + " of pool " + of
 	default:

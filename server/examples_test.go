@@ -72,6 +72,8 @@ var examples = map[string][]example{
 	"SetMaintenance":  {{request: `{"name": "pools/web", "enabled": true}`}},
 	"SetSizeOverride": {{given: (*shop).autoscale, request: `{"name": "pools/web", "source": "request", "size": 4, "fixed": true}`}},
 	"RunJob":          {{request: `{"pool": "pools/web", "job": "report"}`}},
+	"RunCommand":      {{request: `{"pool": "pools/web", "command": ["ls", "-l"], "timeout": "60s"}`}},
+	"StopCommand":     {{given: (*shop).addOneOff, request: `{"pool": "pools/web", "job": "run-a"}`}},
 	"ShiftTraffic":    {{given: (*shop).addSplit, request: `{"name": "pools/web", "target": "mixed", "weight": 50, "force": true}`}},
 
 	"PauseRollout":   {{given: (*shop).deployCanary, request: `{"name": "pools/web/rollout", "reason": "lunch"}`}},
@@ -184,6 +186,13 @@ func (s *shop) addMember() {
 	s.do("Apply", `{"pool": {"name": "pools/old", "members": {"tag": "old"}, "backend": {"hosts": ["old.example.com"]}}}`)
 	member := &inventory.Upstream{Pool: "old", PoolCreated: s.pool("old").Created, Tag: "old", Name: "old-1", ID: 77, Phase: inventory.Serving}
 	s.overwrite(inventory.Overwrite(keys, member, 0))
+}
+
+func (s *shop) addOneOff() {
+	s.overwrite(inventory.Overwrite(keys, &inventory.JobHistory{
+		Pool: "web", Job: "run-a", OneOff: &inventory.OneOff{Command: []string{"ls"}, By: "user:root"},
+		Runs: []inventory.JobRun{{ID: "run-a", IsManual: true, State: inventory.JobRunning, Droplet: "web-0"}},
+	}, 0))
 }
 
 func (s *shop) manageNodes() {

@@ -47,6 +47,7 @@ const (
 	Import   Kind = "import"   // the droplets with IDs serve
 	Shift    Kind = "shift"    // the traffic shift that began at Time, with the rollback reason Subject, is complete
 	Job      Kind = "job"      // the job Subject has completed the run in Names
+	JobStop  Kind = "job-stop" // the one-off command Subject has ended
 	Replace  Kind = "replace"  // the nodes in Names are gone
 	Restart  Kind = "restart"  // the agent of the node Subject, which started at Time, is back
 

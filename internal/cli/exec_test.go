@@ -3,6 +3,8 @@ package cli
 import (
 	"cmp"
 	"context"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -41,5 +43,19 @@ func TestFailedRunExplainsAnAssignment(t *testing.T) {
 		if got := newBench(t).run(strings.Fields(line)...).err; strings.Contains(got, notice) != want {
 			t.Errorf("doproxy %s: got %q, want the notice: %t", line, got, want)
 		}
+	}
+}
+
+func TestRunWithoutSSHNamesJobRun(t *testing.T) {
+	dir := t.TempDir()
+	const ssh = "#!/bin/sh\necho 'Permission denied (publickey).' >&2\nexit 255\n"
+	if err := os.WriteFile(filepath.Join(dir, "ssh"), []byte(ssh), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir)
+
+	const want = "without SSH, use `doproxy job run web -- COMMAND`"
+	if got := newBench(t).run("run", "web", "--droplet", "auto-nginx-0", "--", "true").err; !strings.Contains(got, want) {
+		t.Errorf("got %q, want %q in it", got, want)
 	}
 }

@@ -92,6 +92,7 @@ func crowded() *fake {
 	f.tokens = []*doproxyv1.Token{whole(&doproxyv1.Token{Name: "tokens/ci"}), {Name: "tokens/ops", ExpireTime: timestamppb.New(epoch.Add(50 * time.Hour))}}
 	f.tokens[0].AllowApply, f.tokens[0].Invitation = false, false // an ordinary admin token has neither
 	f.certificates = []*doproxyv1.Certificate{whole(&doproxyv1.Certificate{Name: "certificates/9f3a"}), {Name: "certificates/01", Subject: "alice"}}
+	f.certificates[0].AllowApply = false // an admin never has it
 	f.forecast = whole(&doproxyv1.Forecast{})
 	return f
 }

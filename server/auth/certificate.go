@@ -47,5 +47,7 @@ func identifyCertificate(st *inventory.State, c *x509.Certificate, now time.Time
 		return Identity{Invalid: issuedPrefix + c.Subject.CommonName + " (" + serial + ")"}, err
 	}
 	record := st.Certificates.Get(serial)
-	return Identity{Name: issuedPrefix + record.Name, Role: record.Role, Pools: record.Pools, Serial: serial, check: check}, nil
+	return Identity{
+		Name: issuedPrefix + record.Name, Role: record.Role, Pools: record.Pools, AllowApply: record.AllowApply, Serial: serial, check: check,
+	}, nil
 }

@@ -19,7 +19,7 @@ type Identity struct {
 	Role inventory.Role
 	// Pools that the role is limited to; none is all.
 	Pools []string
-	// AllowApply lets the caller apply its Pools, as far as CheckPoolChange permits.
+	// AllowApply lets the caller apply its Pools, as far as CheckPoolChange permits, and run one-off commands in them.
 	AllowApply bool
 	// Invitation is the name of the invitation that the caller presents. Such a caller has no role.
 	Invitation string

@@ -89,6 +89,8 @@ func (i *Identity) CheckMethod(method string) error {
 		return nil
 	case i.Role == inventory.RoleNone:
 		return errNoRole(i)
+	case slices.Contains(commandMethods, method):
+		return i.checkCommands()
 	case need == inventory.RoleNone || !i.Role.Includes(need):
 		return withClaim(errRoleTooSmall(i, short, need), method)
 	case access.GetLocal() && !i.isLocal:

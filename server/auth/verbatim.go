@@ -15,6 +15,8 @@ func (l *limiter) isVerbatim(m protoreflect.Message, fd protoreflect.FieldDescri
 		return !api.IsOutputOnly(fd)
 	case *pb.FieldChange, *pb.AppLogEntry:
 		return true
+	case *pb.JobStatus:
+		return fd.Name() == "command"
 	case *pb.JobRun:
 		return fd.Name() == "output"
 	}

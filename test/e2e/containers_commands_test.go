@@ -2,7 +2,9 @@ package e2e
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"syscall"
 )
@@ -70,4 +72,22 @@ func (s *containerSite) checkLeftovers(pool string) {
 			s.t.Errorf("job %s left processes: %t, want %t\n%s", job, got, want, out)
 		}
 	}
+}
+
+// checkOneOffs runs one-off commands in the pool web, as a caller who may deploy there and has no SSH access.
+func (s *containerSite) checkOneOffs(ci *laptop) {
+	s.t.Helper()
+	out := ci.must("job", "run", "web", "--", "/app", "release", "$HOME; *")
+	if want := regexp.MustCompile(`web \d+ sha256:\w{64} \["\$HOME; \*"\] \*\*\*`); !want.MatchString(out) {
+		s.t.Errorf("the command printed %q, want %s", out, want)
+	}
+
+	name := regexp.MustCompile(`run-\w+`).FindString(ci.must("job", "run", "web", "--no-wait", "--", "/app", "sleep"))
+	eventually(s.t, "the command runs", func() error {
+		if out := ci.must("job", "list", "web", name); !strings.Contains(out, "running on") {
+			return errors.New(out)
+		}
+		return nil
+	})
+	ci.must("job", "stop", "web", name)
 }

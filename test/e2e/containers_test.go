@@ -93,6 +93,7 @@ func TestContainers(t *testing.T) {
 	s.checkCommands("jobs", "v1")
 	s.checkReachesDroplet("jobs")
 	s.checkLeftovers("jobs")
+	s.checkOneOffs(ci)
 	s.checkScaleInWaits()
 	s.awaitReports("v1 work", "v1 work stopped", "v1 work", "v1 work stopped")
 	if got := s.reported("user data"); len(got) > 0 {

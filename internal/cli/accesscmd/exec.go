@@ -40,7 +40,8 @@ func containerCommand(c *session.CLI, isNew bool, cmd *cobra.Command) *cobra.Com
 	var needsTerminal bool
 	req := &doproxyv1.AnnounceCommandRequest{NewContainer: isNew}
 	cmd.GroupID, cmd.ValidArgsFunction = command.GroupPools, command.CompletePools(c, 1)
-	cmd.Long += "\n\nThis needs SSH access. No shell interprets the arguments. The exit code is the command's, or 255 if ssh fails."
+	cmd.Long += "\n\nThis needs an admin's SSH access. Without it, use `doproxy job run POOL -- COMMAND`.\n" +
+		"No shell interprets the arguments. The exit code is the command's, or 255 if ssh fails."
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		// Without the dashes, the command's flags would be taken for doproxy's.
 		if cmd.ArgsLenAtDash() != output.If(cmd.Flags().Changed("pool"), 0, 1) || len(args) < 2 {
@@ -69,12 +70,21 @@ func containerCommand(c *session.CLI, isNew bool, cmd *cobra.Command) *cobra.Com
 			s.Noticef("running on droplet %s only; choose another with --droplet", chosen.GetDroplet())
 		}
 		err = runSSH(s, login, chosen.GetDroplet(), strings.Join(script, " "), output.If(needsTerminal, "-tt", "-T"))
-		if err != nil {
-			explainAssignment(s, args[1])
-		}
-		return err
+		return explainFailure(s, err, args[0], args[1])
 	})
 	return cmd
+}
+
+// explainFailure adds advice to the error of a command, which may be nil.
+func explainFailure(s *session.Session, err error, pool, program string) error {
+	if err == nil {
+		return nil
+	}
+	explainAssignment(s, program)
+	if s.Fail(err).ExitCode() == clierr.ExitDenied {
+		return s.Fail(err, "without SSH, use `doproxy job run "+api.ID(pool)+" -- COMMAND`")
+	}
+	return err
 }
 
 var assignment = regexp.MustCompile(`^([A-Za-z_]\w*)=`)

@@ -44,6 +44,7 @@ func accessCommand(c *session.CLI) *cobra.Command {
 type inviter struct {
 	grant
 	withSSH    bool
+	allowApply bool
 	configFile string
 	servers    []string
 }
@@ -65,6 +66,7 @@ on current and future machines. That needs your own SSH login and a DigitalOcean
 	f.StringVar(&in.expires, "expires", "24h", "expire the invitation after this `TIME`, at most 7d")
 	f.StringVar(&in.configFile, "config", "", cloudaccount.ConfigUsage)
 	f.BoolVar(&in.withSSH, "ssh", false, "also grant root logins on load balancers and droplets; requires --role admin")
+	f.BoolVar(&in.allowApply, "allow-apply", false, "let an operator deploy to its --pool, and run one-off commands there")
 	f.StringSliceVar(&in.servers, "address", nil, "`HOST:PORT` at which the workstation reaches the API (default: the cluster's addresses)")
 	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
 		in.name = args[0]
@@ -125,7 +127,8 @@ func (in *inviter) token(now time.Time) (*doproxyv1.Token, error) {
 		return nil, err
 	}
 	if in.withSSH && role != doproxyv1.Role_ROLE_ADMIN {
-		return nil, clierr.Usagef("%s: --ssh requires --role admin, because root on a load balancer is an admin", op)
+		return nil, clierr.Usagef("%s: --ssh requires --role admin, because root on a load balancer is an admin. To let an "+
+			"operator run commands with `doproxy job run`, use --allow-apply", op)
 	}
 	life, err := parseLifetime(in.expires)
 	if err != nil {
@@ -138,6 +141,7 @@ func (in *inviter) token(now time.Time) (*doproxyv1.Token, error) {
 	}
 	return &doproxyv1.Token{
 		Name: "tokens/" + in.name, Role: role, Pools: pools, Invitation: true, ExpireTime: timestamppb.New(now.Add(life)),
+		AllowApply: in.allowApply,
 	}, nil
 }
 
@@ -158,7 +162,8 @@ func (in *inviter) invite(s *session.Session, token *doproxyv1.Token) (err error
 	}
 	v.token = res.GetValue()
 	s.Noticef("send this command to %s privately. It works once, until %s, and grants the role %s", in.name,
-		token.GetExpireTime().AsTime().Format(time.RFC3339), view.Grant(token.GetRole(), token.GetPools()))
+		token.GetExpireTime().AsTime().Format(time.RFC3339),
+		view.Grant(token.GetRole(), token.GetPools())+output.If(token.GetAllowApply(), "+apply", ""))
 	return s.Showf(map[string]any{"invitation": v.encode(), "token": output.ProtoJSON(res.GetToken())}, "doproxy access join %s\n", v.encode())
 }
 

@@ -128,7 +128,8 @@ func join(s *session.Session, v invitation) error {
 	}
 	made := res.GetCertificate()
 	return s.Showf(map[string]any{"context": v.Name, "certificate": output.ProtoJSON(made)}, "Joined %s as %s, %s. Try `doproxy %sstatus`.\n",
-		v.Name, made.GetSubject(), view.Grant(made.GetRole(), made.GetPools()), output.If(isCurrent, "", "--context "+v.Name+" "))
+		v.Name, made.GetSubject(), view.Grant(made.GetRole(), made.GetPools())+view.GrantSuffix(made),
+		output.If(isCurrent, "", "--context "+v.Name+" "))
 }
 
 // redeem returns a certificate and its new private key as PEM. It sends none of this machine's other credentials.

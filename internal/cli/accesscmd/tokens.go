@@ -55,7 +55,8 @@ The token is shown only once: the cluster stores only its hash.`,
 			"  doproxy token create --name deploy --role operator | vault kv put secret/doproxy token=-",
 	}
 	addGrantFlags(cmd, &g)
-	cmd.Flags().BoolVar(&allowApply, "allow-apply", false, "let an operator apply its --pool, except routing, tags and user_data_source")
+	cmd.Flags().BoolVar(&allowApply, "allow-apply", false,
+		"let an operator run one-off commands in its --pool and apply it, except routing, tags and user_data_source")
 	cmd.Flags().StringVar(&g.expires, "expires", "", "expire the token after this `TIME`, such as 90d or 12h (default never)")
 	cmd.Flags().StringVar(&file, "output-file", "", "write the token to this `FILE` (mode 0600) instead of standard output")
 	command.CompleteWith(cmd, "expires", "12h", "30d", "90d", "365d")

@@ -1,9 +1,7 @@
-// Package jobcmd has the commands for scheduled jobs.
+// Package jobcmd has the commands for scheduled jobs and one-off commands.
 package jobcmd
 
 import (
-	"cmp"
-
 	"github.com/spf13/cobra"
 
 	"github.com/doproxy/doproxy/internal/cli/command"
@@ -15,12 +13,12 @@ import (
 
 // Add adds this package's commands to root.
 func Add(c *session.CLI, root *cobra.Command) {
-	cmd := &cobra.Command{Use: "job", Aliases: []string{"jobs"}, GroupID: command.GroupPools, Short: "List and run scheduled jobs"}
+	cmd := &cobra.Command{Use: "job", Aliases: []string{"jobs"}, GroupID: command.GroupPools, Short: "List and run jobs and one-off commands"}
 	command.Add(c, cmd, []command.Spec{{
 		Use: "list [POOL] [JOB]", Short: "List jobs, or a pool's runs with their output",
 		Default: true, Complete: command.CompletePools(c, 1), Run: listJobs,
 	}})
-	cmd.AddCommand(runCommand(c))
+	cmd.AddCommand(runCommand(c), stopCommand(c))
 	root.AddCommand(cmd)
 }
 
@@ -38,30 +36,11 @@ func listJobs(s *session.Session, args []string) error {
 		for i, r := range j.GetRuns() {
 			due := view.Stamp(r.GetDueTime()) + output.If(r.GetManual(), " (manual)", "")
 			s.Print(output.If(i == 0, "\n", "") + s.Style.Text(j.GetName()+" "+due+" "+view.JobRunSummary(r)))
+			if len(j.GetCommand()) > 0 {
+				s.Print("  $ " + output.QuoteArgs(j.GetCommand()) + "\n")
+			}
 			s.Print(view.Each(r.GetOutput(), output.LogLine))
 		}
 	}
 	return nil
-}
-
-func runCommand(c *session.CLI) *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "run POOL JOB", Short: "Run a declared job now, and wait for its result",
-		Example: "  doproxy job run shop cleanup", ValidArgsFunction: command.CompletePools(c, 1),
-	}
-	var requestID string
-	command.RequestIDFlag(cmd, &requestID)
-	waits := command.WaitFlags(cmd)
-	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
-		req := &doproxyv1.RunJobRequest{Pool: output.PoolName(args[0]), Job: args[1], RequestId: cmp.Or(requestID, session.NewRequestID())}
-		res, err := s.RunJob(s.Ctx, req)
-		if err != nil {
-			return s.FailRequest(req.GetRequestId(), err)
-		}
-		if !waits() {
-			return s.Showf(res, "Requested: run job %s of pool %s.\n", args[1], args[0])
-		}
-		return awaitRun(s, req, res, args)
-	})
-	return cmd
 }

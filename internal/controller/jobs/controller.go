@@ -4,7 +4,9 @@
 // only once, so any leader may repeat the request, and no run moves to a second droplet.
 //
 //	pending ──▶ running ──▶ succeeded, failed or unknown
-//	   └──▶ missed
+//	   └──▶ missed or skipped
+//
+// A one-off command is a job with one run. Its record holds the command, because no template does.
 //
 // The store may be older than the droplets, after a restore or a rebuild. Before each run, the leader therefore asks all of the pool's
 // droplets whether they have seen it, or still run the job.
@@ -53,6 +55,7 @@ func inputs(st *inventory.State) map[string]input {
 		all[key] = input{state: st, pool: h.Pool, job: inventory.Job{Name: h.Job}, isRemoved: true}
 	}
 	for p := range st.Pools.Values() {
+		addOneOffs(all, st, p)
 		declared, serving := job.Serving(st, p)
 		for _, j := range declared {
 			if key := p.Name + "/" + j.Name; len(serving) > 0 || p.Desired == 0 || st.Jobs.Get(key) != nil {
@@ -77,62 +80,75 @@ func (c *controller) plan(v control.View) (out control.Plan) {
 	for _, key := range slices.Sorted(maps.Keys(all)) {
 		in := all[key]
 		stored := st.JobHistory(in.pool, in.job.Name)
-		guard, deletion := inventory.Delete(c.keys, stored)
-		if st.Unreadable[c.keys.Pool(in.pool)] != "" || st.Unreadable[guard.Key] != "" {
+		if guard, _ := inventory.Delete(c.keys, stored); st.Unreadable[c.keys.Pool(in.pool)] != "" || st.Unreadable[guard.Key] != "" {
 			continue
 		}
-		run, p := activeRun(stored), polls[key]
-		if p == nil || p.run != run.ID || p.state != run.State {
-			p = &poll{run: run.ID, state: run.State, began: v.Now}
-		}
+		run := activeRun(stored)
+		p := pollOf(run, polls[key], v.Now)
 		c.polls[key], in.poll, in.now = p, *p, now
-		in.hasLostDroplet = slices.ContainsFunc(c.inherited, func(d *inventory.Droplet) bool {
-			return d.Pool == in.pool && !d.Phase.Leaving() && st.Droplets.Get(d.Name) == nil
-		})
+		in.hasLostDroplet = c.hasLostDroplet(st, in.pool)
 		out.Report.Conditions = append(out.Report.Conditions, conditions(stored)...)
-		var g control.Group
-		switch next := plan(in); {
-		case next == nil:
-			g.Writes.Add(guard, deletion)
-		case !reflect.DeepEqual(next, stored):
-			g.Writes.Add(inventory.Put(c.keys, next))
-			if d := st.Droplets.Get(activeRun(next).Droplet); d != nil { // a concurrent decision to remove it conflicts
-				unchanged, _ := inventory.Put(c.keys, d)
-				g.Writes.Guards = append(g.Writes.Guards, unchanged)
-			}
-		case run.IsActive():
-			if wait = min(wait, time.Second); !p.isBusy && v.Now.Sub(p.sent) >= pollIntervals[run.State] {
+
+		if next := plan(in); !reflect.DeepEqual(next, stored) {
+			out.Groups = append(out.Groups, c.write(st, stored, next))
+		} else if run.IsActive() {
+			wait = min(wait, time.Second)
+			if p.isDue(v.Now) {
 				out.Calls = append(out.Calls, c.call(in, run, p))
 			}
-		}
-		if len(g.Writes.Ops) > 0 {
-			out.Groups = append(out.Groups, g)
 		}
 		out.Next = v.Now.Add(wait)
 	}
 	return out
 }
 
+// pollOf returns the previous poll, which may be nil, if that is about the same run in the same state, and otherwise a new one.
+func pollOf(run *inventory.JobRun, previous *poll, now time.Time) *poll {
+	if previous != nil && previous.run == run.ID && previous.state == run.State {
+		return previous
+	}
+	return &poll{run: run.ID, state: run.State, began: now}
+}
+
+func (p *poll) isDue(now time.Time) bool {
+	return !p.isBusy && now.Sub(p.sent) >= pollIntervals[p.state]
+}
+
+func (c *controller) hasLostDroplet(st *inventory.State, pool string) bool {
+	return slices.ContainsFunc(c.inherited, func(d *inventory.Droplet) bool {
+		return d.Pool == pool && !d.Phase.Leaving() && st.Droplets.Get(d.Name) == nil
+	})
+}
+
+// write replaces a record with next, or deletes it if next is nil.
+func (c *controller) write(st *inventory.State, stored, next *inventory.JobHistory) (g control.Group) {
+	if next == nil {
+		g.Writes.Add(inventory.Delete(c.keys, stored))
+		return g
+	}
+
+	g.Writes.Add(inventory.Put(c.keys, next))
+	run := activeRun(next)
+	if d := st.Droplets.Get(run.Droplet); d != nil { // a concurrent decision to remove it conflicts
+		unchanged, _ := inventory.Put(c.keys, d)
+		g.Writes.Guards = append(g.Writes.Guards, unchanged)
+	}
+	isAssigned := run.State == inventory.JobRunning && activeRun(stored).State == inventory.JobPending
+	if p := st.Pools.Get(next.Pool); p != nil && isAssigned { // so does a maintenance that stops the work
+		g.Writes.Guards = append(g.Writes.Guards, st.WorkGuards(c.keys, p)...)
+	}
+	return g
+}
+
 // call asks droplets about a stored run: its own droplet, which starts it if necessary, or else all that could have started it.
 func (c *controller) call(in input, run *inventory.JobRun, p *poll) control.Call {
 	starts := run.State == inventory.JobRunning && !p.hasStarted && in.now.Sub(run.Started) < startWindow
 	send := func(ctx context.Context) ([]report, error) {
-		var reports []report
-		for _, d := range in.state.PoolDroplets(in.pool) {
-			isWitness := run.Droplet == "" && (d.Adopted || !d.Served.IsZero())
-			if (isWitness || d.Name == run.Droplet) && !container.SharesAddress(in.state, d) {
-				reports = append(reports, report{droplet: d.Name})
-			}
-		}
+		droplets := in.witnesses(run)
+		reports := make([]report, len(droplets))
 		var requests sync.WaitGroup
-		for i := range reports {
-			requests.Go(func() {
-				r := &reports[i]
-				r.JobStatus, r.err = c.units.Job(ctx, container.TargetOf(in.state, in.state.Droplets.Get(r.droplet)), in.job.Name, run.ID, starts)
-				if errors.Is(r.err, container.ErrNotFound) { // its release does not have the job
-					r.err = nil
-				}
-			})
+		for i, d := range droplets {
+			requests.Go(func() { reports[i] = c.query(ctx, in, d, run.ID, starts) })
 		}
 		requests.Wait()
 		return reports, nil
@@ -143,12 +159,41 @@ func (c *controller) call(in input, run *inventory.JobRun, p *poll) control.Call
 	})
 }
 
+// witnesses returns a run's droplet, or else all that could have started it.
+func (in input) witnesses(run *inventory.JobRun) (droplets []*inventory.Droplet) {
+	for _, d := range in.state.PoolDroplets(in.pool) {
+		mayHaveStarted := run.Droplet == "" && (d.Adopted || !d.Served.IsZero())
+		if (mayHaveStarted || d.Name == run.Droplet) && !container.SharesAddress(in.state, d) {
+			droplets = append(droplets, d)
+		}
+	}
+	return droplets
+}
+
+// query asks one droplet about a run.
+func (c *controller) query(ctx context.Context, in input, d *inventory.Droplet, run string, starts bool) report {
+	r, target := report{droplet: d.Name}, container.TargetOf(in.state, d)
+	if oneOff := in.oneOff(); oneOff != nil {
+		r.JobStatus, r.err = c.units.Command(ctx, target, run, commandRequest(oneOff, starts))
+	} else {
+		r.JobStatus, r.err = c.units.Job(ctx, target, in.job.Name, run, starts)
+	}
+	if errors.Is(r.err, container.ErrNotFound) {
+		r.isUnsupported, r.err = true, nil
+	}
+	return r
+}
+
 // schedulerAdvice is for jobs that behave like a framework's scheduler, which starts tasks in the background and must run every minute.
 const schedulerAdvice = "a framework's scheduler belongs in a worker pool, with the framework's lock, because old and new " +
 	"workers overlap during a deploy"
 
-// conditions reports the newest run that has ended, unless it succeeded and left nothing behind.
+// conditions reports the newest run that has ended, unless it succeeded and left nothing behind. The result of a one-off command is
+// only for its caller: no later run would clear the condition.
 func conditions(h *inventory.JobHistory) []inventory.Condition {
+	if h.OneOff != nil {
+		return nil
+	}
 	last := lastResult(h)
 	names := h.Pool + " " + h.Job
 	found := func(kind inventory.EventType, verb, fix string) []inventory.Condition {
@@ -172,11 +217,11 @@ func conditions(h *inventory.JobHistory) []inventory.Condition {
 	return nil
 }
 
-// lastResult returns the newest run that has ended, or an empty one. A missed run does not hide a failure.
+// lastResult returns the newest run that has ended and was not skipped, or an empty one. A missed run does not hide a failure.
 func lastResult(h *inventory.JobHistory) (last inventory.JobRun) {
 	for _, r := range h.Runs {
 		hidesFailure := last.State == inventory.JobFailed && r.State == inventory.JobMissed
-		if !r.IsActive() && !hidesFailure {
+		if !r.IsActive() && r.State != inventory.JobSkipped && !hidesFailure {
 			last = r
 		}
 	}

@@ -29,6 +29,8 @@ type report struct {
 
 	droplet string
 	err     error
+	// isUnsupported means that the droplet's release lacks the job, or that its unit is too old for one-off commands.
+	isUnsupported bool
 }
 
 // poll is what this term has learned about a run since it entered its state.
@@ -65,7 +67,10 @@ func activeRun(h *inventory.JobHistory) *inventory.JobRun {
 // plan returns a job's next record, or nil to delete it. It is pure.
 func plan(in input) *inventory.JobHistory {
 	h := in.state.JobHistory(in.pool, in.job.Name)
-	in.addDueRuns(h)
+	if h.OneOff == nil {
+		in.addDueRuns(h)
+	}
+	in.skipStoppedRuns(h)
 	first := activeRun(h)
 	if in.isRemoved && first.State != inventory.JobRunning {
 		return nil
@@ -84,21 +89,45 @@ func plan(in input) *inventory.JobHistory {
 		}
 	}
 	for len(h.Runs) > keptRuns {
-		h.Runs = withoutOldest(h.Runs)
+		h.Runs = withoutOldest(h)
 	}
 	return h
 }
 
-// withoutOldest drops a run. It keeps the last one that got a droplet, however many were missed since, and an active one.
-func withoutOldest(runs []inventory.JobRun) []inventory.JobRun {
-	i := 0
-	if runs[0].Droplet != "" && !slices.ContainsFunc(runs[1:], func(r inventory.JobRun) bool { return r.Droplet != "" && !r.IsActive() }) {
-		i++
+// skipStoppedRuns ends the pending runs that a maintenance forbids. A manual run is exempt if the API accepted it during the stop.
+func (in input) skipStoppedRuns(h *inventory.JobHistory) {
+	p := in.state.Pools.Get(in.pool)
+	hasEnded := h.OneOff != nil && !h.IsActive()
+	if p == nil || hasEnded {
+		return
 	}
-	if runs[i].IsActive() {
-		i++
+
+	wasStopped := h.IsStopped
+	h.IsStopped = in.state.WorkStoppedBy(p) != nil
+	for i := range h.Runs {
+		r := &h.Runs[i]
+		isForbidden := h.IsStopped || wasStopped
+		if r.IsManual {
+			isForbidden = h.IsStopped && !wasStopped
+		}
+		if isForbidden && r.State == inventory.JobPending {
+			in.end(r, inventory.JobSkipped, "a maintenance had stopped the pool's work")
+		}
 	}
-	return slices.Delete(runs, i, i+1)
+}
+
+// withoutOldest drops a run. It keeps active runs, the last result, and the last run that got a droplet, however many were missed or
+// skipped since.
+func withoutOldest(h *inventory.JobHistory) []inventory.JobRun {
+	kept := []string{lastResult(h).ID}
+	for _, r := range slices.Backward(h.Runs) {
+		if r.Droplet != "" && !r.IsActive() {
+			kept = append(kept, r.ID)
+			break
+		}
+	}
+	i := max(0, slices.IndexFunc(h.Runs, func(r inventory.JobRun) bool { return !r.IsActive() && !slices.Contains(kept, r.ID) }))
+	return slices.Delete(h.Runs, i, i+1)
 }
 
 // addDueRuns adds the first and the last time that came due since the previous check, so a long outage causes one missed run and at most
@@ -146,6 +175,9 @@ func (in input) assignDroplet(r *inventory.JobRun) {
 	case owner != "", busy == "" && ready != "":
 		r.State, r.Droplet, r.Message = inventory.JobRunning, cmp.Or(owner, ready), ""
 		r.Started, r.Timeout = in.now, schema.WithDefaults(in.job).Timeout
+	case in.isTooOld():
+		in.end(r, inventory.JobFailed, "the pool's droplets are too old for one-off commands: replace them with `doproxy rollout restart "+
+			in.pool+"`")
 	case busy != "":
 		r.Message = "the previous run has not ended on " + busy
 	case unreachable != "":
@@ -170,6 +202,8 @@ func (in input) collectResult(r *inventory.JobRun) {
 		in.end(r, inventory.JobSucceeded, "")
 	case o.Run.TimedOut:
 		in.end(r, inventory.JobFailed, fmt.Sprintf("it was killed after its timeout of %s", r.Timeout))
+	case o.Run.State == unit.ReleaseFailed && in.stoppedBy() != "":
+		in.end(r, inventory.JobFailed, "it was stopped by "+in.stoppedBy())
 	case o.Run.State == unit.ReleaseFailed && o.Run.LeftProcesses:
 		in.end(r, inventory.JobFailed, fmt.Sprintf("it exited with code %d, and %s", o.Run.ExitCode, leftProcesses))
 	case o.Run.State == unit.ReleaseFailed:

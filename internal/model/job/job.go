@@ -15,6 +15,21 @@ import (
 // Serving returns the jobs and the droplets of a pool's serving release. During a rollout that is the previous release, until only
 // the new one serves.
 func Serving(st *inventory.State, p *inventory.Pool) ([]inventory.Job, []*inventory.Droplet) {
+	t, droplets := servingRelease(st, p)
+	if t.Container == nil || len(t.Container.Jobs) == 0 {
+		return nil, nil
+	}
+	return t.Container.Jobs, droplets()
+}
+
+// ServingDroplets returns the droplets of a pool's serving release, even if it has no jobs.
+func ServingDroplets(st *inventory.State, p *inventory.Pool) []*inventory.Droplet {
+	_, droplets := servingRelease(st, p)
+	return droplets()
+}
+
+// servingRelease returns the droplets lazily, because most pools have no jobs.
+func servingRelease(st *inventory.State, p *inventory.Pool) (*inventory.Template, func() []*inventory.Droplet) {
 	t, rollout := &p.Template, release.CurrentRollout(st, p)
 	dropletsOf := func(t *inventory.Template) []*inventory.Droplet {
 		hashes := t.Hashes()
@@ -27,10 +42,7 @@ func Serving(st *inventory.State, p *inventory.Pool) ([]inventory.Job, []*invent
 	if g := release.Fallback(st, p); g != nil && p.Desired > 0 && (len(dropletsOf(&g.Template)) > 0 || len(dropletsOf(t)) == 0) {
 		t = &g.Template
 	}
-	if t.Container == nil || len(t.Container.Jobs) == 0 {
-		return nil, nil
-	}
-	return t.Container.Jobs, dropletsOf(t)
+	return t, func() []*inventory.Droplet { return dropletsOf(t) }
 }
 
 // Next returns a job's first due time after a time, or zero if it has no schedule.

@@ -35,14 +35,14 @@ func TokenColumns(now time.Time) []Column[*pb.Token] {
 }
 
 // GrantSuffix follows the role of a token or identity whose permissions differ from that role's.
-func GrantSuffix(credential any) string {
+func GrantSuffix(credential any) (suffix string) {
 	if c, ok := credential.(interface{ GetAllowApply() bool }); ok && c.GetAllowApply() {
-		return "+apply"
+		suffix = "+apply"
 	}
 	if t, ok := credential.(*pb.Token); ok && t.GetInvitation() {
-		return "(invited)"
+		suffix += "(invited)"
 	}
-	return ""
+	return suffix
 }
 
 // ClientCertificateColumns are those of the certificates of clients.

@@ -43,7 +43,7 @@ func (c cluster) loadRelease(ctx context.Context, conn grpc.ClientConnInterface,
 	if err == nil && pool.GetTemplate().GetContainer() != nil {
 		var jobs *pb.ListJobsResponse
 		jobs, err = pb.NewJobServiceClient(conn).ListJobs(ctx, &pb.ListJobsRequest{Pool: pool.GetName()})
-		r.Jobs = jobs.GetJobs()
+		r.Jobs = slices.DeleteFunc(jobs.GetJobs(), view.IsOneOff)
 		r.JobTable = view.NewTable(r.Jobs, (*pb.JobStatus).GetName, view.JobColumns[1:]) // without the pool
 	}
 	r.Error = status.Convert(err).Message()

@@ -248,7 +248,8 @@ type Token struct {
 	// The creator's Identity.name.
 	Creator string `protobuf:"bytes,6,opt,name=creator,proto3" json:"creator,omitempty"`
 	// Lets a pool-scoped OPERATOR call Apply for its existing pools, except for fields that could take
-	// other pools' traffic or secrets, such as hosts, tags and user_data_source.
+	// other pools' traffic or secrets, such as hosts, tags and user_data_source. It may also call
+	// RunCommand and StopCommand there. An invitation passes this on to its certificate.
 	AllowApply bool `protobuf:"varint,7,opt,name=allow_apply,json=allowApply,proto3" json:"allow_apply,omitempty"`
 	// The token can only call IssueCertificate, once, for a certificate with the token's name, role
 	// and pools. It must expire within 7 days, and replaces an unused invitation of the same name.
@@ -644,7 +645,9 @@ type Certificate struct {
 	Creator string `protobuf:"bytes,7,opt,name=creator,proto3" json:"creator,omitempty"`
 	// The holder's Ed25519 public key, as in authorized_keys. It grants nothing until an
 	// administrator installs it.
-	SshPublicKey  string `protobuf:"bytes,8,opt,name=ssh_public_key,json=sshPublicKey,proto3" json:"ssh_public_key,omitempty"`
+	SshPublicKey string `protobuf:"bytes,8,opt,name=ssh_public_key,json=sshPublicKey,proto3" json:"ssh_public_key,omitempty"`
+	// See Token.allow_apply. Only an invitation grants it.
+	AllowApply    bool `protobuf:"varint,9,opt,name=allow_apply,json=allowApply,proto3" json:"allow_apply,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -733,6 +736,13 @@ func (x *Certificate) GetSshPublicKey() string {
 		return x.SshPublicKey
 	}
 	return ""
+}
+
+func (x *Certificate) GetAllowApply() bool {
+	if x != nil {
+		return x.AllowApply
+	}
+	return false
 }
 
 type IssueCertificateRequest struct {
@@ -1499,7 +1509,7 @@ const file_doproxy_v1_access_service_proto_rawDesc = "" +
 	"\vsecret_hash\x18\x02 \x01(\tB\x03\xe0A\x01R\n" +
 	"secretHash\">\n" +
 	"\x13RevokeTokenResponse\x12'\n" +
-	"\x05token\x18\x01 \x01(\v2\x11.doproxy.v1.TokenR\x05token\"\xa0\x03\n" +
+	"\x05token\x18\x01 \x01(\v2\x11.doproxy.v1.TokenR\x05token\"\xc6\x03\n" +
 	"\vCertificate\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\x03R\x04name\x12\x1d\n" +
 	"\asubject\x18\x02 \x01(\tB\x03\xe0A\x02R\asubject\x12)\n" +
@@ -1511,7 +1521,9 @@ const file_doproxy_v1_access_service_proto_rawDesc = "" +
 	"\vcreate_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampB\x03\xe0A\x03R\n" +
 	"createTime\x12\x1d\n" +
 	"\acreator\x18\a \x01(\tB\x03\xe0A\x03R\acreator\x12)\n" +
-	"\x0essh_public_key\x18\b \x01(\tB\x03\xe0A\x01R\fsshPublicKey:4\xeaA1\n" +
+	"\x0essh_public_key\x18\b \x01(\tB\x03\xe0A\x01R\fsshPublicKey\x12$\n" +
+	"\vallow_apply\x18\t \x01(\bB\x03\xe0A\x03R\n" +
+	"allowApply:4\xeaA1\n" +
 	"\x13doproxy/Certificate\x12\x1acertificates/{certificate}\"x\n" +
 	"\x17IssueCertificateRequest\x12>\n" +
 	"\vcertificate\x18\x01 \x01(\v2\x17.doproxy.v1.CertificateB\x03\xe0A\x02R\vcertificate\x12\x1d\n" +

@@ -61,7 +61,7 @@ type ClusterServiceClient interface {
 	// in a safe order, and the responses show which objects were changed. The caller half-closes
 	// after the last request and receives one response per object.
 	//
-	// Besides admins, a token with allow_apply may call it, for some fields of its own pools.
+	// Besides admins, a caller with allow_apply may call it, for some fields of its own pools.
 	Apply(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ApplyRequest, ApplyResponse], error)
 	// Exports the settings and all pools at one revision, in the form that Apply accepts. Each
 	// response holds one object, starting with the settings.
@@ -359,7 +359,7 @@ type ClusterServiceServer interface {
 	// in a safe order, and the responses show which objects were changed. The caller half-closes
 	// after the last request and receives one response per object.
 	//
-	// Besides admins, a token with allow_apply may call it, for some fields of its own pools.
+	// Besides admins, a caller with allow_apply may call it, for some fields of its own pools.
 	Apply(grpc.BidiStreamingServer[ApplyRequest, ApplyResponse]) error
 	// Exports the settings and all pools at one revision, in the form that Apply accepts. Each
 	// response holds one object, starting with the settings.

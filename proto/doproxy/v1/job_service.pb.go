@@ -10,6 +10,7 @@ import (
 	_ "google.golang.org/genproto/googleapis/api/annotations"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
@@ -243,6 +244,244 @@ func (x *RunJobResponse) GetOperation() string {
 	return ""
 }
 
+// The request of RunCommand.
+type RunCommandRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "pools/{pool}".
+	Pool string `protobuf:"bytes,1,opt,name=pool,proto3" json:"pool,omitempty"`
+	// The program and its arguments, at most 16 KiB in total. No shell interprets them.
+	Command []string `protobuf:"bytes,2,rep,name=command,proto3" json:"command,omitempty"`
+	// When the command is killed: from 1 second to 24 hours. The default is 1 hour.
+	Timeout *durationpb.Duration `protobuf:"bytes,3,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	// Idempotency key: requests with the same ID start one command within an hour.
+	RequestId     string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RunCommandRequest) Reset() {
+	*x = RunCommandRequest{}
+	mi := &file_doproxy_v1_job_service_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunCommandRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunCommandRequest) ProtoMessage() {}
+
+func (x *RunCommandRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_job_service_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunCommandRequest.ProtoReflect.Descriptor instead.
+func (*RunCommandRequest) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_job_service_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *RunCommandRequest) GetPool() string {
+	if x != nil {
+		return x.Pool
+	}
+	return ""
+}
+
+func (x *RunCommandRequest) GetCommand() []string {
+	if x != nil {
+		return x.Command
+	}
+	return nil
+}
+
+func (x *RunCommandRequest) GetTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.Timeout
+	}
+	return nil
+}
+
+func (x *RunCommandRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+// The response of RunCommand.
+type RunCommandResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the new job, which is also the ID of its run.
+	Job string `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	// The operation to watch with WatchOperation.
+	Operation     string `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RunCommandResponse) Reset() {
+	*x = RunCommandResponse{}
+	mi := &file_doproxy_v1_job_service_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunCommandResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunCommandResponse) ProtoMessage() {}
+
+func (x *RunCommandResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_job_service_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunCommandResponse.ProtoReflect.Descriptor instead.
+func (*RunCommandResponse) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_job_service_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *RunCommandResponse) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+func (x *RunCommandResponse) GetOperation() string {
+	if x != nil {
+		return x.Operation
+	}
+	return ""
+}
+
+// The request of StopCommand.
+type StopCommandRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "pools/{pool}".
+	Pool string `protobuf:"bytes,1,opt,name=pool,proto3" json:"pool,omitempty"`
+	// The name that RunCommand returned.
+	Job string `protobuf:"bytes,2,opt,name=job,proto3" json:"job,omitempty"`
+	// Idempotency key: a request with the same ID returns the first result for an hour.
+	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StopCommandRequest) Reset() {
+	*x = StopCommandRequest{}
+	mi := &file_doproxy_v1_job_service_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StopCommandRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StopCommandRequest) ProtoMessage() {}
+
+func (x *StopCommandRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_job_service_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StopCommandRequest.ProtoReflect.Descriptor instead.
+func (*StopCommandRequest) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_job_service_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *StopCommandRequest) GetPool() string {
+	if x != nil {
+		return x.Pool
+	}
+	return ""
+}
+
+func (x *StopCommandRequest) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+func (x *StopCommandRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+// The response of StopCommand.
+type StopCommandResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The operation to watch with WatchOperation. It succeeds once the command has ended.
+	Operation     string `protobuf:"bytes,1,opt,name=operation,proto3" json:"operation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StopCommandResponse) Reset() {
+	*x = StopCommandResponse{}
+	mi := &file_doproxy_v1_job_service_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StopCommandResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StopCommandResponse) ProtoMessage() {}
+
+func (x *StopCommandResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_job_service_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StopCommandResponse.ProtoReflect.Descriptor instead.
+func (*StopCommandResponse) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_job_service_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *StopCommandResponse) GetOperation() string {
+	if x != nil {
+		return x.Operation
+	}
+	return ""
+}
+
 // A job and its recent runs.
 type JobStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -250,21 +489,27 @@ type JobStatus struct {
 	Pool string `protobuf:"bytes,1,opt,name=pool,proto3" json:"pool,omitempty"`
 	// The job's name.
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	// When it is next due. Unset without a schedule.
+	// When it is next due. Unset without a schedule, and while the schedule is stopped.
 	NextTime *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=next_time,json=nextTime,proto3" json:"next_time,omitempty"`
 	// The runs, oldest first.
 	Runs []*JobRun `protobuf:"bytes,4,rep,name=runs,proto3" json:"runs,omitempty"`
 	// Its cron expression, if any.
 	Cron string `protobuf:"bytes,5,opt,name=cron,proto3" json:"cron,omitempty"`
 	// The time zone of cron. Empty is UTC.
-	TimeZone      string `protobuf:"bytes,6,opt,name=time_zone,json=timeZone,proto3" json:"time_zone,omitempty"`
+	TimeZone string `protobuf:"bytes,6,opt,name=time_zone,json=timeZone,proto3" json:"time_zone,omitempty"`
+	// Whether a maintenance has stopped the schedule.
+	Stopped bool `protobuf:"varint,7,opt,name=stopped,proto3" json:"stopped,omitempty"`
+	// Who requested a one-off command. Empty for a declared job.
+	Requester string `protobuf:"bytes,8,opt,name=requester,proto3" json:"requester,omitempty"`
+	// A one-off command, with secrets masked. Set only for callers who may call RunCommand.
+	Command       []string `protobuf:"bytes,9,rep,name=command,proto3" json:"command,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *JobStatus) Reset() {
 	*x = JobStatus{}
-	mi := &file_doproxy_v1_job_service_proto_msgTypes[4]
+	mi := &file_doproxy_v1_job_service_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -276,7 +521,7 @@ func (x *JobStatus) String() string {
 func (*JobStatus) ProtoMessage() {}
 
 func (x *JobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_job_service_proto_msgTypes[4]
+	mi := &file_doproxy_v1_job_service_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -289,7 +534,7 @@ func (x *JobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStatus.ProtoReflect.Descriptor instead.
 func (*JobStatus) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_job_service_proto_rawDescGZIP(), []int{4}
+	return file_doproxy_v1_job_service_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *JobStatus) GetPool() string {
@@ -334,14 +579,35 @@ func (x *JobStatus) GetTimeZone() string {
 	return ""
 }
 
+func (x *JobStatus) GetStopped() bool {
+	if x != nil {
+		return x.Stopped
+	}
+	return false
+}
+
+func (x *JobStatus) GetRequester() string {
+	if x != nil {
+		return x.Requester
+	}
+	return ""
+}
+
+func (x *JobStatus) GetCommand() []string {
+	if x != nil {
+		return x.Command
+	}
+	return nil
+}
+
 // One run of a job.
 type JobRun struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Unique within the job.
 	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// One of pending, running, succeeded, failed, unknown and missed.
+	// One of pending, running, succeeded, failed, unknown, missed and skipped.
 	State string `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
-	// Whether RunJob requested it.
+	// Whether RunJob or RunCommand requested it.
 	Manual bool `protobuf:"varint,3,opt,name=manual,proto3" json:"manual,omitempty"`
 	// When it was due or requested.
 	DueTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=due_time,json=dueTime,proto3" json:"due_time,omitempty"`
@@ -356,6 +622,7 @@ type JobRun struct {
 	// Why it is pending or did not succeed, or that it left processes behind.
 	Message string `protobuf:"bytes,9,opt,name=message,proto3" json:"message,omitempty"`
 	// The last lines, with secrets masked. Set only for operators, and if the request names a pool.
+	// Those of a one-off command are only for callers who may call RunCommand.
 	Output []string `protobuf:"bytes,10,rep,name=output,proto3" json:"output,omitempty"`
 	// Whether processes still ran when the command exited, and were killed with its container.
 	LeftProcesses bool `protobuf:"varint,11,opt,name=left_processes,json=leftProcesses,proto3" json:"left_processes,omitempty"`
@@ -365,7 +632,7 @@ type JobRun struct {
 
 func (x *JobRun) Reset() {
 	*x = JobRun{}
-	mi := &file_doproxy_v1_job_service_proto_msgTypes[5]
+	mi := &file_doproxy_v1_job_service_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -377,7 +644,7 @@ func (x *JobRun) String() string {
 func (*JobRun) ProtoMessage() {}
 
 func (x *JobRun) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_job_service_proto_msgTypes[5]
+	mi := &file_doproxy_v1_job_service_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -390,7 +657,7 @@ func (x *JobRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRun.ProtoReflect.Descriptor instead.
 func (*JobRun) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_job_service_proto_rawDescGZIP(), []int{5}
+	return file_doproxy_v1_job_service_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *JobRun) GetId() string {
@@ -475,7 +742,7 @@ var File_doproxy_v1_job_service_proto protoreflect.FileDescriptor
 const file_doproxy_v1_job_service_proto_rawDesc = "" +
 	"\n" +
 	"\x1cdoproxy/v1/job_service.proto\x12\n" +
-	"doproxy.v1\x1a\x17doproxy/v1/access.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"A\n" +
+	"doproxy.v1\x1a\x17doproxy/v1/access.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"A\n" +
 	"\x0fListJobsRequest\x12\x17\n" +
 	"\x04pool\x18\x01 \x01(\tB\x03\xe0A\x01R\x04pool\x12\x15\n" +
 	"\x03job\x18\x02 \x01(\tB\x03\xe0A\x01R\x03job\"=\n" +
@@ -488,14 +755,33 @@ const file_doproxy_v1_job_service_proto_rawDesc = "" +
 	"request_id\x18\x03 \x01(\tB\x03\xe0A\x01R\trequestId\"E\n" +
 	"\x0eRunJobResponse\x12\x15\n" +
 	"\x06run_id\x18\x01 \x01(\tR\x05runId\x12\x1c\n" +
-	"\toperation\x18\x02 \x01(\tR\toperation\"\xc5\x01\n" +
+	"\toperation\x18\x02 \x01(\tR\toperation\"\xa9\x01\n" +
+	"\x11RunCommandRequest\x12\x17\n" +
+	"\x04pool\x18\x01 \x01(\tB\x03\xe0A\x02R\x04pool\x12\x1d\n" +
+	"\acommand\x18\x02 \x03(\tB\x03\xe0A\x02R\acommand\x128\n" +
+	"\atimeout\x18\x03 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x01R\atimeout\x12\"\n" +
+	"\n" +
+	"request_id\x18\x04 \x01(\tB\x03\xe0A\x01R\trequestId\"D\n" +
+	"\x12RunCommandResponse\x12\x10\n" +
+	"\x03job\x18\x01 \x01(\tR\x03job\x12\x1c\n" +
+	"\toperation\x18\x02 \x01(\tR\toperation\"h\n" +
+	"\x12StopCommandRequest\x12\x17\n" +
+	"\x04pool\x18\x01 \x01(\tB\x03\xe0A\x02R\x04pool\x12\x15\n" +
+	"\x03job\x18\x02 \x01(\tB\x03\xe0A\x02R\x03job\x12\"\n" +
+	"\n" +
+	"request_id\x18\x03 \x01(\tB\x03\xe0A\x01R\trequestId\"3\n" +
+	"\x13StopCommandResponse\x12\x1c\n" +
+	"\toperation\x18\x01 \x01(\tR\toperation\"\x97\x02\n" +
 	"\tJobStatus\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x127\n" +
 	"\tnext_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\bnextTime\x12&\n" +
 	"\x04runs\x18\x04 \x03(\v2\x12.doproxy.v1.JobRunR\x04runs\x12\x12\n" +
 	"\x04cron\x18\x05 \x01(\tR\x04cron\x12\x1b\n" +
-	"\ttime_zone\x18\x06 \x01(\tR\btimeZone\"\xff\x02\n" +
+	"\ttime_zone\x18\x06 \x01(\tR\btimeZone\x12\x18\n" +
+	"\astopped\x18\a \x01(\bR\astopped\x12\x1c\n" +
+	"\trequester\x18\b \x01(\tR\trequester\x12\x18\n" +
+	"\acommand\x18\t \x03(\tR\acommand\"\xff\x02\n" +
 	"\x06JobRun\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
@@ -509,13 +795,16 @@ const file_doproxy_v1_job_service_proto_rawDesc = "" +
 	"\amessage\x18\t \x01(\tR\amessage\x12\x16\n" +
 	"\x06output\x18\n" +
 	" \x03(\tR\x06output\x12%\n" +
-	"\x0eleft_processes\x18\v \x01(\bR\rleftProcesses2\xe1\x01\n" +
+	"\x0eleft_processes\x18\v \x01(\bR\rleftProcesses2\xdf\x03\n" +
 	"\n" +
 	"JobService\x12i\n" +
 	"\bListJobs\x12\x1b.doproxy.v1.ListJobsRequest\x1a\x1c.doproxy.v1.ListJobsResponse\"\"\xea\xe0\x18\n" +
 	"\b\x01\x12\x04pool(\x01\xf0\xe0\x18\x01\x82\xd3\xe4\x93\x02\n" +
 	"\x12\b/v1/jobs\x12h\n" +
-	"\x06RunJob\x12\x19.doproxy.v1.RunJobRequest\x1a\x1a.doproxy.v1.RunJobResponse\"'\xea\xe0\x18\b\b\x02\x12\x04pool\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x02\x11:\x01*\"\f/v1/jobs:runB7Z5github.com/doproxy/doproxy/proto/doproxy/v1;doproxyv1b\x06proto3"
+	"\x06RunJob\x12\x19.doproxy.v1.RunJobRequest\x1a\x1a.doproxy.v1.RunJobResponse\"'\xea\xe0\x18\b\b\x02\x12\x04pool\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x02\x11:\x01*\"\f/v1/jobs:run\x12{\n" +
+	"\n" +
+	"RunCommand\x12\x1d.doproxy.v1.RunCommandRequest\x1a\x1e.doproxy.v1.RunCommandResponse\".\xea\xe0\x18\b\b\x03\x12\x04pool\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x02\x18:\x01*\"\x13/v1/jobs:runCommand\x12\x7f\n" +
+	"\vStopCommand\x12\x1e.doproxy.v1.StopCommandRequest\x1a\x1f.doproxy.v1.StopCommandResponse\"/\xea\xe0\x18\b\b\x03\x12\x04pool\xf0\xe0\x18\x02\x82\xd3\xe4\x93\x02\x19:\x01*\"\x14/v1/jobs:stopCommandB7Z5github.com/doproxy/doproxy/proto/doproxy/v1;doproxyv1b\x06proto3"
 
 var (
 	file_doproxy_v1_job_service_proto_rawDescOnce sync.Once
@@ -529,32 +818,42 @@ func file_doproxy_v1_job_service_proto_rawDescGZIP() []byte {
 	return file_doproxy_v1_job_service_proto_rawDescData
 }
 
-var file_doproxy_v1_job_service_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_doproxy_v1_job_service_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_doproxy_v1_job_service_proto_goTypes = []any{
 	(*ListJobsRequest)(nil),       // 0: doproxy.v1.ListJobsRequest
 	(*ListJobsResponse)(nil),      // 1: doproxy.v1.ListJobsResponse
 	(*RunJobRequest)(nil),         // 2: doproxy.v1.RunJobRequest
 	(*RunJobResponse)(nil),        // 3: doproxy.v1.RunJobResponse
-	(*JobStatus)(nil),             // 4: doproxy.v1.JobStatus
-	(*JobRun)(nil),                // 5: doproxy.v1.JobRun
-	(*timestamppb.Timestamp)(nil), // 6: google.protobuf.Timestamp
+	(*RunCommandRequest)(nil),     // 4: doproxy.v1.RunCommandRequest
+	(*RunCommandResponse)(nil),    // 5: doproxy.v1.RunCommandResponse
+	(*StopCommandRequest)(nil),    // 6: doproxy.v1.StopCommandRequest
+	(*StopCommandResponse)(nil),   // 7: doproxy.v1.StopCommandResponse
+	(*JobStatus)(nil),             // 8: doproxy.v1.JobStatus
+	(*JobRun)(nil),                // 9: doproxy.v1.JobRun
+	(*durationpb.Duration)(nil),   // 10: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 11: google.protobuf.Timestamp
 }
 var file_doproxy_v1_job_service_proto_depIdxs = []int32{
-	4, // 0: doproxy.v1.ListJobsResponse.jobs:type_name -> doproxy.v1.JobStatus
-	6, // 1: doproxy.v1.JobStatus.next_time:type_name -> google.protobuf.Timestamp
-	5, // 2: doproxy.v1.JobStatus.runs:type_name -> doproxy.v1.JobRun
-	6, // 3: doproxy.v1.JobRun.due_time:type_name -> google.protobuf.Timestamp
-	6, // 4: doproxy.v1.JobRun.start_time:type_name -> google.protobuf.Timestamp
-	6, // 5: doproxy.v1.JobRun.end_time:type_name -> google.protobuf.Timestamp
-	0, // 6: doproxy.v1.JobService.ListJobs:input_type -> doproxy.v1.ListJobsRequest
-	2, // 7: doproxy.v1.JobService.RunJob:input_type -> doproxy.v1.RunJobRequest
-	1, // 8: doproxy.v1.JobService.ListJobs:output_type -> doproxy.v1.ListJobsResponse
-	3, // 9: doproxy.v1.JobService.RunJob:output_type -> doproxy.v1.RunJobResponse
-	8, // [8:10] is the sub-list for method output_type
-	6, // [6:8] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	8,  // 0: doproxy.v1.ListJobsResponse.jobs:type_name -> doproxy.v1.JobStatus
+	10, // 1: doproxy.v1.RunCommandRequest.timeout:type_name -> google.protobuf.Duration
+	11, // 2: doproxy.v1.JobStatus.next_time:type_name -> google.protobuf.Timestamp
+	9,  // 3: doproxy.v1.JobStatus.runs:type_name -> doproxy.v1.JobRun
+	11, // 4: doproxy.v1.JobRun.due_time:type_name -> google.protobuf.Timestamp
+	11, // 5: doproxy.v1.JobRun.start_time:type_name -> google.protobuf.Timestamp
+	11, // 6: doproxy.v1.JobRun.end_time:type_name -> google.protobuf.Timestamp
+	0,  // 7: doproxy.v1.JobService.ListJobs:input_type -> doproxy.v1.ListJobsRequest
+	2,  // 8: doproxy.v1.JobService.RunJob:input_type -> doproxy.v1.RunJobRequest
+	4,  // 9: doproxy.v1.JobService.RunCommand:input_type -> doproxy.v1.RunCommandRequest
+	6,  // 10: doproxy.v1.JobService.StopCommand:input_type -> doproxy.v1.StopCommandRequest
+	1,  // 11: doproxy.v1.JobService.ListJobs:output_type -> doproxy.v1.ListJobsResponse
+	3,  // 12: doproxy.v1.JobService.RunJob:output_type -> doproxy.v1.RunJobResponse
+	5,  // 13: doproxy.v1.JobService.RunCommand:output_type -> doproxy.v1.RunCommandResponse
+	7,  // 14: doproxy.v1.JobService.StopCommand:output_type -> doproxy.v1.StopCommandResponse
+	11, // [11:15] is the sub-list for method output_type
+	7,  // [7:11] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_doproxy_v1_job_service_proto_init() }
@@ -569,7 +868,7 @@ func file_doproxy_v1_job_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_doproxy_v1_job_service_proto_rawDesc), len(file_doproxy_v1_job_service_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

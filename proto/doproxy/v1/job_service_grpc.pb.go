@@ -19,21 +19,31 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	JobService_ListJobs_FullMethodName = "/doproxy.v1.JobService/ListJobs"
-	JobService_RunJob_FullMethodName   = "/doproxy.v1.JobService/RunJob"
+	JobService_ListJobs_FullMethodName    = "/doproxy.v1.JobService/ListJobs"
+	JobService_RunJob_FullMethodName      = "/doproxy.v1.JobService/RunJob"
+	JobService_RunCommand_FullMethodName  = "/doproxy.v1.JobService/RunCommand"
+	JobService_StopCommand_FullMethodName = "/doproxy.v1.JobService/StopCommand"
 )
 
 // JobServiceClient is the client API for JobService service.
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Lists and starts the jobs in template.container.jobs.
+// Lists and starts the jobs in template.container.jobs, and one-off commands.
 type JobServiceClient interface {
-	// Returns the jobs of each pool's serving release, with their last ten runs.
+	// Returns the jobs of each pool's serving release, with their last ten runs. If the request names
+	// a pool, its one-off commands follow: the active ones, and the last ten that ended.
 	ListJobs(ctx context.Context, in *ListJobsRequest, opts ...grpc.CallOption) (*ListJobsResponse, error)
 	// Requests a run, and returns once it is stored. Poll ListJobs for its result.
 	// Returns FAILED_PRECONDITION while another run of the job is pending or running.
 	RunJob(ctx context.Context, in *RunJobRequest, opts ...grpc.CallOption) (*RunJobResponse, error)
+	// Requests a one-off command, and returns once it is stored. It is a job with one run.
+	// Besides admins, a caller with allow_apply may call it for its own pools.
+	// Returns FAILED_PRECONDITION while five of the pool's one-off commands are pending or running.
+	RunCommand(ctx context.Context, in *RunCommandRequest, opts ...grpc.CallOption) (*RunCommandResponse, error)
+	// Kills a one-off command, or keeps it from starting. It does nothing if the command has ended.
+	// Besides admins, a caller with allow_apply may call it for its own pools.
+	StopCommand(ctx context.Context, in *StopCommandRequest, opts ...grpc.CallOption) (*StopCommandResponse, error)
 }
 
 type jobServiceClient struct {
@@ -64,17 +74,45 @@ func (c *jobServiceClient) RunJob(ctx context.Context, in *RunJobRequest, opts .
 	return out, nil
 }
 
+func (c *jobServiceClient) RunCommand(ctx context.Context, in *RunCommandRequest, opts ...grpc.CallOption) (*RunCommandResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RunCommandResponse)
+	err := c.cc.Invoke(ctx, JobService_RunCommand_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *jobServiceClient) StopCommand(ctx context.Context, in *StopCommandRequest, opts ...grpc.CallOption) (*StopCommandResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(StopCommandResponse)
+	err := c.cc.Invoke(ctx, JobService_StopCommand_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // JobServiceServer is the server API for JobService service.
 // All implementations must embed UnimplementedJobServiceServer
 // for forward compatibility.
 //
-// Lists and starts the jobs in template.container.jobs.
+// Lists and starts the jobs in template.container.jobs, and one-off commands.
 type JobServiceServer interface {
-	// Returns the jobs of each pool's serving release, with their last ten runs.
+	// Returns the jobs of each pool's serving release, with their last ten runs. If the request names
+	// a pool, its one-off commands follow: the active ones, and the last ten that ended.
 	ListJobs(context.Context, *ListJobsRequest) (*ListJobsResponse, error)
 	// Requests a run, and returns once it is stored. Poll ListJobs for its result.
 	// Returns FAILED_PRECONDITION while another run of the job is pending or running.
 	RunJob(context.Context, *RunJobRequest) (*RunJobResponse, error)
+	// Requests a one-off command, and returns once it is stored. It is a job with one run.
+	// Besides admins, a caller with allow_apply may call it for its own pools.
+	// Returns FAILED_PRECONDITION while five of the pool's one-off commands are pending or running.
+	RunCommand(context.Context, *RunCommandRequest) (*RunCommandResponse, error)
+	// Kills a one-off command, or keeps it from starting. It does nothing if the command has ended.
+	// Besides admins, a caller with allow_apply may call it for its own pools.
+	StopCommand(context.Context, *StopCommandRequest) (*StopCommandResponse, error)
 	mustEmbedUnimplementedJobServiceServer()
 }
 
@@ -90,6 +128,12 @@ func (UnimplementedJobServiceServer) ListJobs(context.Context, *ListJobsRequest)
 }
 func (UnimplementedJobServiceServer) RunJob(context.Context, *RunJobRequest) (*RunJobResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RunJob not implemented")
+}
+func (UnimplementedJobServiceServer) RunCommand(context.Context, *RunCommandRequest) (*RunCommandResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RunCommand not implemented")
+}
+func (UnimplementedJobServiceServer) StopCommand(context.Context, *StopCommandRequest) (*StopCommandResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method StopCommand not implemented")
 }
 func (UnimplementedJobServiceServer) mustEmbedUnimplementedJobServiceServer() {}
 func (UnimplementedJobServiceServer) testEmbeddedByValue()                    {}
@@ -148,6 +192,42 @@ func _JobService_RunJob_Handler(srv interface{}, ctx context.Context, dec func(i
 	return interceptor(ctx, in, info, handler)
 }
 
+func _JobService_RunCommand_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RunCommandRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(JobServiceServer).RunCommand(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: JobService_RunCommand_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(JobServiceServer).RunCommand(ctx, req.(*RunCommandRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _JobService_StopCommand_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(StopCommandRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(JobServiceServer).StopCommand(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: JobService_StopCommand_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(JobServiceServer).StopCommand(ctx, req.(*StopCommandRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // JobService_ServiceDesc is the grpc.ServiceDesc for JobService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -162,6 +242,14 @@ var JobService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RunJob",
 			Handler:    _JobService_RunJob_Handler,
+		},
+		{
+			MethodName: "RunCommand",
+			Handler:    _JobService_RunCommand_Handler,
+		},
+		{
+			MethodName: "StopCommand",
+			Handler:    _JobService_StopCommand_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

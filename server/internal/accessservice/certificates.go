@@ -193,5 +193,6 @@ func certificateToProto(c *inventory.Certificate) *pb.Certificate {
 	return &pb.Certificate{
 		Name: "certificates/" + c.Serial, Subject: c.Name, Role: auth.RoleToProto(c.Role), Pools: poolNames(c.Pools),
 		ExpireTime: timestamppb.New(c.Expires), CreateTime: timestamppb.New(c.Created), Creator: c.Creator, SshPublicKey: c.SSHKey,
+		AllowApply: c.AllowApply,
 	}
 }

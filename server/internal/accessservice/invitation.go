@@ -23,6 +23,7 @@ func (s *Service) redeemInvitation(caller *auth.Identity, st *inventory.State, t
 	}
 	invitation := st.Tokens.Get(caller.Invitation)
 	record.Role, record.Pools, record.Creator = invitation.Role, invitation.Pools, invitation.Creator
+	record.AllowApply = invitation.AllowApply
 	tx.Add(inventory.Delete(s.Store.Keys, invitation))
 	return nil
 }

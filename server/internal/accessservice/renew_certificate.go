@@ -66,6 +66,7 @@ func (s *Service) RenewCertificate(ctx context.Context, req *pb.RenewCertificate
 		former := *latest.record
 		record := &inventory.Certificate{
 			Name: former.Name, Role: former.Role, Pools: former.Pools, SSHKey: former.SSHKey, Origin: former.FirstSerial(), Creator: former.Creator,
+			AllowApply: former.AllowApply,
 		}
 		issued, err := s.signClient(ctx, st, &d.Txn, record, request, now)
 		if err != nil {

@@ -57,6 +57,8 @@ func (s *Service) stepOperation(step change.Step, begun inventory.Revision) oper
 		return s.shiftStep(step)
 	case change.Job:
 		return jobStep(step)
+	case change.JobStop:
+		return jobStopStep(step)
 	case change.Replace:
 		return s.replaceStep(step.Names)
 	case change.Restart:
@@ -198,6 +200,24 @@ func jobStep(step change.Step) operation {
 			err = change.Failed("job "+step.Subject+" did not succeed: "+cmp.Or(run.Message, string(run.State)), fix)
 		}
 		return m, next, err
+	}
+}
+
+// jobStopStep waits until a one-off command has ended. It fails if the command's droplet never confirmed that.
+func jobStopStep(step change.Step) operation {
+	return func(st *inventory.State, _ time.Time) (m *pb.Operation, next time.Time, err error) {
+		m = inProgress(api.PoolName(step.Pool), "Stopping job "+step.Subject+" of "+step.Pool)
+		for _, run := range st.JobHistory(step.Pool, step.Subject).Runs {
+			m.Message = runMessage(run)
+			if run.State == inventory.JobUnknown {
+				return m, next, change.Failed("job "+step.Subject+" may still run: "+run.Message, "see `doproxy droplet list`")
+			}
+			if run.IsActive() {
+				return m, next, nil
+			}
+		}
+		m.State = pb.Operation_STATE_SUCCEEDED
+		return m, next, nil
 	}
 }
 

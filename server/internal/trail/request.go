@@ -99,7 +99,8 @@ func redactMisplacedSecrets(m protoreflect.Message) {
 		return
 	}
 	editTexts(m, func(fd protoreflect.FieldDescriptor, text string) string {
-		if holdsSecret(fd) {
+		// A one-off command must run as it was given. Its handler masks it wherever it is shown.
+		if holdsSecret(fd) || fd.FullName() == "doproxy.v1.RunCommandRequest.command" {
 			return text
 		}
 		return secret.Hide(text)

@@ -1,6 +1,6 @@
 // Command containerapp is the application in the images of TestContainers. Its argument is serve, migrate, work, idle, console, dial,
-// detach, api, shop, consume, dequeue, check, daemonize or sleep. It needs an init process, stops on SIGQUIT, and listens on its host name,
-// as Next.js does.
+// detach, api, shop, consume, dequeue, check, daemonize, release or sleep. It needs an init process, stops on SIGQUIT, and listens on its
+// host name, as Next.js does.
 package main
 
 import (
@@ -33,6 +33,11 @@ func main() {
 	}
 	if role == "console" {
 		os.Exit(console())
+	}
+	if role == "release" {
+		fmt.Printf("%s %s %s %q %s\n", os.Getenv("DOPROXY_POOL"), os.Getenv("DOPROXY_RELEASE"), os.Getenv("DOPROXY_IMAGE_DIGEST"),
+			os.Args[2:], os.Getenv("PASSWORD"))
+		return
 	}
 	if role == "dial" {
 		printPeer(os.Args[2])
