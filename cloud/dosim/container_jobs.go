@@ -45,7 +45,7 @@ func (s *Sim) callJob(d *droplet, r *http.Request, now time.Time) (int, any) {
 
 // callCommand handles a request for unit.CommandPath. A one-off command is a job that has the name of its only run.
 func (s *Sim) callCommand(d *droplet, r *http.Request, now time.Time) (int, any) {
-	if d.Behaviour.Container.FirstUnit {
+	if d.Behaviour.Container.FirstUnit || r.URL.Query().Get("key") != d.Container.Config.CommandKey {
 		return http.StatusNotFound, nil
 	}
 	var request unit.CommandRequest

@@ -44,13 +44,13 @@ func (c containerCloud) userData(ctx context.Context, r cloud.CreateRequest) (st
 	if err != nil {
 		return "", err
 	}
-	return container.UserData(st, p, generationOf(st, p, r.Names[0]), stored, plain), nil
+	return container.UserData(st, p, requestedDroplet(st, p, r), stored, plain), nil
 }
 
-// generationOf returns the generation of a droplet that is being created. During a rollout, that may be the previous one.
-func generationOf(st *inventory.State, p *inventory.Pool, name string) int64 {
-	if d := st.Droplets.Get(name); d != nil {
-		return max(d.Generation, 1)
+// requestedDroplet returns the record of a request's first droplet. During a rollout, it may be of the previous generation.
+func requestedDroplet(st *inventory.State, p *inventory.Pool, r cloud.CreateRequest) *inventory.Droplet {
+	if d := st.Droplets.Get(r.Names[0]); d != nil {
+		return d
 	}
-	return inventory.CurrentGeneration(st, p)
+	return &inventory.Droplet{Generation: inventory.CurrentGeneration(st, p), TemplateHash: r.Template.Hash()}
 }

@@ -53,11 +53,13 @@ func Token(meta *inventory.Meta, pool string) string {
 type Target struct {
 	Address netip.Addr
 	Token   string
+	// CommandKey is sent only with one-off commands.
+	CommandKey string
 }
 
 // TargetOf returns the unit of a droplet. Its address is invalid until the cloud has assigned one.
 func TargetOf(st *inventory.State, d *inventory.Droplet) Target {
-	return Target{Address: d.PrivateIPv4, Token: Token(st.Meta, d.Pool)}
+	return Target{Address: d.PrivateIPv4, Token: Token(st.Meta, d.Pool), CommandKey: d.TemplateHash}
 }
 
 // SharesAddress reports whether a request could reach another droplet, which got the address after this one was deleted.
@@ -91,10 +93,12 @@ func (c Client) Job(ctx context.Context, t Target, name, run string, start bool)
 	return call[unit.JobStatus](ctx, c, t, method, unit.JobPath+"?"+url.Values{"name": {name}, "run": {run}}.Encode())
 }
 
-// Command starts, stops or only queries a one-off command, and returns its state. The error is ErrNotFound if the unit is too old.
+// Command starts, stops or only queries a one-off command, and returns its state. The error is ErrNotFound if the unit is too old, or
+// has another key.
 func (c Client) Command(ctx context.Context, t Target, run string, request unit.CommandRequest) (unit.JobStatus, error) {
 	body, _ := json.Marshal(request) // strings and numbers cannot fail
-	return send[unit.JobStatus](ctx, c, t, http.MethodPost, unit.CommandPath+"?"+url.Values{"run": {run}}.Encode(), body)
+	query := url.Values{"run": {run}, "key": {t.CommandKey}}
+	return send[unit.JobStatus](ctx, c, t, http.MethodPost, unit.CommandPath+"?"+query.Encode(), body)
 }
 
 // IsListening reports whether a droplet's application accepts connections.

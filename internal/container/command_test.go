@@ -1,11 +1,13 @@
 package container_test
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/doproxy/doproxy/internal/container"
 	"github.com/doproxy/doproxy/internal/container/unit"
 )
 
@@ -52,6 +54,22 @@ func TestUnitRunsOneOffCommandOnce(t *testing.T) {
 	if got := d.read("runs"); got != "run\n" {
 		t.Errorf("got the runs %q, want one", got)
 	}
+}
+
+func TestTokenAloneRunsNoCommand(t *testing.T) {
+	t.Parallel()
+	d := newDroplet(t, unit.Config{Command: shell("await never"), CommandKey: "0123456789ab"})
+	d.boot()
+	d.awaitState(unit.Running)
+
+	for _, key := range []string{"", "ba9876543210", "é"} {
+		d.target.CommandKey = key
+		if _, err := d.client.Command(t.Context(), d.target, "run-a", starting(shell("true"))); !errors.Is(err, container.ErrNotFound) {
+			t.Errorf("key %q: got the error %v, want %v", key, err, container.ErrNotFound)
+		}
+	}
+	d.target.CommandKey = "0123456789ab"
+	d.awaitCommand("run-a", starting(shell("true")), unit.ReleaseSucceeded)
 }
 
 func TestUnitStopsOneOffCommand(t *testing.T) {

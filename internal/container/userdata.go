@@ -19,8 +19,8 @@ const (
 )
 
 // UserData returns the cloud-init configuration for a droplet of a pool. stored is the container of the droplet's template, and plain its
-// copy with decrypted secrets. The result contains them, so it must not be stored or logged. generation is the droplet's.
-func UserData(st *inventory.State, p *inventory.Pool, generation int64, stored, plain *inventory.Container) string {
+// copy with decrypted secrets. The result contains them, so it must not be stored or logged. d is the droplet's record.
+func UserData(st *inventory.State, p *inventory.Pool, d *inventory.Droplet, stored, plain *inventory.Container) string {
 	c := configOf(plain)
 	c.Token = Token(st.Meta, p.Name)
 	c.ReleaseID = stored.ReleaseID()
@@ -28,8 +28,9 @@ func UserData(st *inventory.State, p *inventory.Pool, generation int64, stored, 
 
 	// These count toward the reserve.
 	c.IsWorker = p.Worker
+	c.CommandKey = d.TemplateHash
 	c.ReleaseEnv = map[string]string{
-		"DOPROXY_POOL": p.Name, "DOPROXY_RELEASE": strconv.FormatInt(generation, 10), "DOPROXY_IMAGE_DIGEST": stored.Digest,
+		"DOPROXY_POOL": p.Name, "DOPROXY_RELEASE": strconv.FormatInt(max(d.Generation, 1), 10), "DOPROXY_IMAGE_DIGEST": stored.Digest,
 	}
 	return c.UserData()
 }

@@ -35,10 +35,11 @@ func TestUserData(t *testing.T) {
 		Password: awkwardText, Command: stored.Command, Port: 3000, Env: stored.Env, Secrets: plain.Secrets,
 		ReleaseID: stored.ReleaseID(), ReleaseCommand: stored.ReleaseCommand, ReleaseSeconds: 600,
 		Entrypoint: stored.Entrypoint, Init: stored.Init, MemoryMiB: 1536, StopSignal: "SIGINT",
+		CommandKey: "0123456789ab",
 		ReleaseEnv: map[string]string{"DOPROXY_POOL": "web", "DOPROXY_RELEASE": "7", "DOPROXY_IMAGE_DIGEST": stored.Digest},
 	}
 	for _, want.Wait = range []bool{true, false} {
-		text := container.UserData(state, pool, 7, &stored, &plain)
+		text := container.UserData(state, pool, &inventory.Droplet{Generation: 7, TemplateHash: "0123456789ab"}, &stored, &plain)
 		if got, _ := unit.ParseUserData(text); !reflect.DeepEqual(got, want) {
 			t.Errorf("got %+v\nwant %+v", got, want)
 		}
@@ -59,7 +60,7 @@ func TestSizeLimit(t *testing.T) {
 	ascii85.Encode(text, random)
 	for size := 32 << 10; size < len(text); size += 1 << 10 {
 		c := &inventory.Container{Image: "shop", Secrets: map[string]string{"A": string(text[:size])}}
-		switch x, rendered := container.SizeViolation(c), len(container.UserData(state, new(inventory.Pool), 1, c, c)); {
+		switch x, rendered := container.SizeViolation(c), len(container.UserData(state, new(inventory.Pool), new(inventory.Droplet), c, c)); {
 		case x != nil && size == 32<<10:
 			t.Errorf("the documented 32 KiB of secrets do not fit: %v", x)
 		case x == nil && rendered > 64<<10:
@@ -89,7 +90,7 @@ func TestLargestReleasedPool(t *testing.T) {
 	pool := &inventory.Pool{PoolSpec: inventory.PoolSpec{Name: hex.EncodeToString(random[:20]), Worker: true}}
 	pinned := *c
 	pinned.Digest = "sha256:" + hex.EncodeToString(random[20:52])
-	size := len(container.UserData(state, pool, 1_000_000, &pinned, c))
+	size := len(container.UserData(state, pool, &inventory.Droplet{Generation: 1_000_000, TemplateHash: hex.EncodeToString(random[52:58])}, &pinned, c))
 	t.Log(size, "bytes of user data")
 	if size > 64<<10 {
 		t.Errorf("the user data has %d bytes: shorten the unit", size)

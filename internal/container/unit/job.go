@@ -5,7 +5,8 @@ package unit
 const JobPath = "/job"
 
 // CommandPath (POST) takes a CommandRequest, and returns the JobStatus of a one-off command. Its parameter run is an ID of letters, digits
-// and hyphens. The command's output stays out of AppLog. The response is 404 before version 9.
+// and hyphens. The command's output stays out of AppLog. The response is 404 before version 9, and unless the parameter key is
+// Config.CommandKey.
 const CommandPath = "/command"
 
 // CommandRequest says what to do with a one-off command. The zero value only asks for its status.

@@ -22,6 +22,9 @@ import (
 // Config is everything that the unit knows about its container. Its secrets are plain text.
 type Config struct {
 	Token string `json:"token"`
+	// CommandKey is required for CommandPath, besides the token. That never changes, so a former admin may know it. The key is the hash
+	// of the droplet's template, which changes with each encrypted secret.
+	CommandKey string `json:"command_key,omitempty"`
 	// Name is the image as the user wrote it, and Image the pinned reference to pull.
 	Name     string            `json:"name"`
 	Image    string            `json:"image"`

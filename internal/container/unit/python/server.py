@@ -33,7 +33,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         query = dict(urllib.parse.parse_qsl(url.query))
         if url.path == "/job" and query.get("name") in self.server.jobs and "run" in query:
             return 200, self.server.jobs[query["name"]].status(query["run"], start=self.command == "POST")
-        if request == "POST /command" and query.get("run", "").replace("-", "").isalnum():
+        has_key = hmac.compare_digest(query.get("key", "").encode(), unit.config.get("command_key", "").encode())
+        if request == "POST /command" and has_key and query.get("run", "").replace("-", "").isalnum():
             return 200, self.server.commands.status(query["run"], json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
         if request == "GET /logs":
             try:
