@@ -124,6 +124,9 @@ type CreateRequest struct {
 	Names    []string // 1 to MaxCreate
 	Pool     string
 	Template inventory.Template
+	// Generation and TemplateHash are those of the droplets' records, which a mirror may not have yet. Only containers need them.
+	Generation   int64
+	TemplateHash string
 }
 
 // Metrics reads what DigitalOcean's agent reports of droplets whose template has monitoring.

@@ -163,7 +163,9 @@ func (c *controller) sendAdopt(ctx context.Context, a cloud.AdoptRequest) (contr
 }
 
 func (c *controller) sendCreate(ctx context.Context, x Create) ([]cloud.Droplet, error) {
-	return c.Cloud.Create(ctx, cloud.CreateRequest{Names: x.Names, Pool: x.Pool, Template: x.Template})
+	return c.Cloud.Create(ctx, cloud.CreateRequest{
+		Names: x.Names, Pool: x.Pool, Template: x.Template, Generation: x.Generation, TemplateHash: x.TemplateHash,
+	})
 }
 
 func itself(id int64) int64               { return id }

@@ -44,13 +44,6 @@ func (c containerCloud) userData(ctx context.Context, r cloud.CreateRequest) (st
 	if err != nil {
 		return "", err
 	}
-	return container.UserData(st, p, requestedDroplet(st, p, r), stored, plain), nil
-}
-
-// requestedDroplet returns the record of a request's first droplet. During a rollout, it may be of the previous generation.
-func requestedDroplet(st *inventory.State, p *inventory.Pool, r cloud.CreateRequest) *inventory.Droplet {
-	if d := st.Droplets.Get(r.Names[0]); d != nil {
-		return d
-	}
-	return &inventory.Droplet{Generation: inventory.CurrentGeneration(st, p), TemplateHash: r.Template.Hash()}
+	record := &inventory.Droplet{Generation: r.Generation, TemplateHash: r.TemplateHash}
+	return container.UserData(st, p, record, stored, plain), nil
 }

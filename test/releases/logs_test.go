@@ -76,7 +76,7 @@ func TestAppLogOfKeptDropletWithFirstUnit(t *testing.T) {
 
 func TestAppLogOfKeptDropletWithoutContainer(t *testing.T) {
 	const template = "template: {image: debian-12-x64, region: nyc3, size: s-1vcpu-1gb}"
-	run(t, "- {name: shop, min: 1, backend: {hosts: [shop.test]}, "+template+", rollout: {keep_previous: 10m}}\n", func(s site) {
+	run(t, "- {name: shop, min: 1, backend: {hosts: [shop.test], port: 8080}, "+template+", rollout: {keep_previous: 10m}}\n", func(s site) {
 		s.expect(0, "deploy shop shop:v2")
 		s.expect(1, "logs shop --app --droplet shop-0", "shop-0: its release has no template.container", "use SSH")
 	})

@@ -227,6 +227,8 @@ func (gr *grower) addCreateCalls(waiting []*draft.Droplet, size int) {
 	ready, template := gr.ofOneVariant(waiting)
 	for batch := range slices.Chunk(ready, size) {
 		c := observe.Create{Pool: p.Name(), Asked: gr.view.Now, Template: template}
+		c.Generation = batch[0].Generation
+		c.TemplateHash = batch[0].TemplateHash
 		for _, m := range batch {
 			countPreviousCreate(p, gr.usage, m)
 			p.MarkCreating(m)

@@ -15,6 +15,9 @@ type Create struct {
 	Names    []string
 	Template inventory.Template
 	Asked    time.Time
+	// Generation and TemplateHash are those of the droplets' records.
+	Generation   int64
+	TemplateHash string
 }
 
 // createCall tracks the create call for one name. An ambiguous call is not tracked: the record keeps its Asked time until lists show what

@@ -146,12 +146,13 @@ func UndoAdvice(st *inventory.State, r *inventory.Rollout) string {
 		return "this is already a rollback: `doproxy rollback " + r.Pool + " --to N` selects another generation"
 	}
 	p := st.Pools.Get(r.Pool)
+	hasCompleted := !IsInProgress(r) || IsReopened(st, r)
 	switch {
 	case p == nil, hasNoWayBack(st, r):
 		return "no earlier release has served, so apply a fixed template"
 	case LastGood(st, r) == nil && Predecessor(st, r) != nil:
 		return "no earlier release has worked, so apply a fixed template"
-	case !IsInProgress(r) && UndoesOnlyJobs(st, p, LastGood(st, r)):
+	case hasCompleted && UndoesOnlyJobs(st, p, LastGood(st, r)):
 		return "a rollback would change only the scheduled jobs"
 	}
 	return "roll back with " + UndoCommand(st, p)
