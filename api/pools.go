@@ -95,6 +95,7 @@ func PoolSummary(meta *inventory.Meta, p *inventory.Pool, droplets []*inventory.
 	m.CreateTime = Timestamp(p.Created)
 	m.Etag = etag
 	m.CreateBackoff = backoffToProto(p)
+	m.Stopped = p.IsStopped()
 	m.Lock = LockToProto(p.Lock)
 	m.Pause = PauseToProto(p.Paused)
 	if manual := p.ManualMaintenance; manual != nil {

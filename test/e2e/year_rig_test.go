@@ -356,16 +356,6 @@ func (y *year) wantAdminPage(user string, want int) {
 	}
 }
 
-func (y *year) awaitStatusCode(want int) {
-	y.t.Helper()
-	eventually(y.t, "visitors get "+http.StatusText(want), func() error {
-		if got := y.get(y.address, "https://"+site, "").status; got != want {
-			return fmt.Errorf("got the status %d, want %d", got, want)
-		}
-		return nil
-	})
-}
-
 func (y *year) awaitRedirect(want string) {
 	y.await("the old name redirects", func() error {
 		if got := y.currentHost(); got != want {

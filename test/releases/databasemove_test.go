@@ -57,7 +57,7 @@ func TestNothingButMaintenanceOffStartsStoppedWorkers(t *testing.T) {
 		disturb func(s site)
 		want    int
 	}{
-		"the same file": {"min: 2", func(s site) { s.wantNone(s.expect(0, s.applying(checkedShop("min: 2"))), "desired") }, 2},
+		"the same file": {"min: 2", func(s site) { s.wantNone(s.expect(0, s.applying(checkedShop("min: 2")), "jobs is stopped"), "desired") }, 2},
 		"a higher min":  {"min: 1", func(s site) { s.expect(0, s.applying(checkedShop("min: 2"))) }, 2},
 		"a new size":    {"min: 1", func(s site) { s.expect(0, s.applying(checkedShop("min: 1, desired: 3"))) }, 3},
 		"autoscaler":    {scheduled, func(site) {}, 2},
@@ -121,6 +121,8 @@ func TestStopWorkNamesWhatStillRuns(t *testing.T) {
 			run(t, checkedShop("min: 1"), func(s site) {
 				s.expect(0, blocker)
 				s.wantNone(s.expect(4, "maintenance on shop --stop-work", "jobs", want), "Success")
+				out, _ := s.try("status")
+				s.wantMatch("the status", out, `are stopping \(jobs-0 still works\)`)
 			})
 		})
 	}
@@ -184,6 +186,24 @@ func TestMaintenanceOffWaitsForSecretsThatWereSetMeanwhile(t *testing.T) {
 			s.expect(0, "maintenance off shop")
 		})
 	})
+	t.Run("rolled back by request", func(t *testing.T) {
+		run(t, shop("min: 2"), func(s site) {
+			s.expect(0, "maintenance on shop")
+			s.setDatabase(0, "second-database")
+			s.expect(0, "rollback shop --with-secrets --yes")
+			s.expect(4, "maintenance off shop", "a rollback has undone the change of DB")
+			s.setDatabase(0, "second-database")
+			s.expect(0, "maintenance off shop")
+		})
+	})
+	t.Run("paused", func(t *testing.T) {
+		run(t, shop("min: 2"), func(s site) {
+			s.expect(0, "maintenance on shop")
+			s.expect(0, "deploy shop shop:v1 --no-wait --secrets-file "+s.file("DB=second-database\n"))
+			s.expect(0, "rollout pause shop", "the pool is not locked")
+			s.expect(4, "maintenance off shop", "has failed or is paused")
+		})
+	})
 	t.Run("reverted", func(t *testing.T) {
 		run(t, checking("/orders")+jobs("min: 1"), func(s site) {
 			s.script("shop", "v2", failsBesideHome)
@@ -209,5 +229,14 @@ func TestMaintenanceOffRecommendsNoRollbackOfJobs(t *testing.T) {
 		clients := s.StartClients("shop")
 		defer clients.Stop()
 		s.wantNone(s.expect(4, "maintenance off shop", "only the scheduled jobs"), "doproxy rollback")
+	})
+}
+
+func TestMaintenanceOffSaysThatOnlyTheWorkersFailed(t *testing.T) {
+	run(t, checkedShop("min: 1"), func(s site) {
+		s.expect(0, "maintenance on shop --stop-work")
+		s.script("jobs", "v1", crashes)
+		s.expect(4, "maintenance off shop", "has ended, but its workers have not started")
+		s.wantGoodResponses()
 	})
 }

@@ -20,6 +20,9 @@ func PoolReadyText(pool *doproxyv1.Pool, wanted int32) string {
 	if pool.GetMembers() != nil {
 		return fmt.Sprintf("Success: %s has %d of %s serving.\n", name, pool.GetServing(), view.Counted(view.PoolSize(pool), "member"))
 	}
+	if pool.GetStopped() {
+		return fmt.Sprintf("%s is stopped for maintenance, and will have %s afterwards.\n", name, view.Counted(pool.GetDesired(), "droplet"))
+	}
 	if pool.GetActiveRollout() != nil && pool.GetServing() != pool.GetDesired() {
 		return fmt.Sprintf("%s has %s serving, and will have %d after its rollout.\n", name, view.Counted(pool.GetServing(), "droplet"),
 			pool.GetDesired())

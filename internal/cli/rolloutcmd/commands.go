@@ -141,6 +141,9 @@ releases still run, and so do rollbacks, self-healing and scaling.`,
 		if r.GetLock() != nil && r.GetPause() == nil {
 			return finishChange(s, steer, "lock", rolloutChange{rollout: r}, err)
 		}
+		if err == nil && r.GetLock() == nil {
+			s.Noticef("the pool is not locked, because a rollout is in progress: other callers' deploys are stored, and start when it resumes")
+		}
 		return finishChange(s, steer, "pause", rolloutChange{rollout: r}, err)
 	})
 	return cmd

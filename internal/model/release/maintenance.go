@@ -74,12 +74,18 @@ func CheckRunBeforeOpening(st *inventory.State, p *inventory.Pool) *inventory.Ch
 // UnsettledSecrets returns the secrets that were set since a time, and that a pool's droplets may not have: because their rollout has not
 // completed, or because a rollback has undone it.
 func UnsettledSecrets(st *inventory.State, p *inventory.Pool, since time.Time) (unfinished, reverted []string) {
-	var set []string
-	for _, g := range st.PoolGenerations(p.Name) {
+	var set, undone []string
+	for _, g := range st.PoolGenerations(p.Name) { // the newest is the first
 		previous := st.Generation(p.Name, g.Number-1)
-		if previous != nil && !g.Created.Before(since) {
-			set = lists.Set(set, withdrawn.ChangedSecrets(previous.Template.Container, g.Template.Container))
+		if previous == nil || g.Created.Before(since) {
+			continue
 		}
+
+		changed := withdrawn.ChangedSecrets(previous.Template.Container, g.Template.Container)
+		if g.Trigger == inventory.TriggerUndo { // RevertedSecrets lacks those whose rollout had completed
+			undone = append(undone, slices.DeleteFunc(slices.Clone(changed), func(name string) bool { return slices.Contains(set, name) })...)
+		}
+		set = lists.Set(set, changed)
 	}
 	wereSet := func(names []string) []string {
 		return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !slices.Contains(set, name) })
@@ -89,5 +95,5 @@ func UnsettledSecrets(st *inventory.State, p *inventory.Pool, since time.Time) (
 	if stable := st.Generation(p.Name, r.Stable); stable != nil && IsInProgress(r) {
 		unfinished = wereSet(withdrawn.ChangedSecrets(stable.Template.Container, p.Template.Container))
 	}
-	return unfinished, wereSet(p.RevertedSecrets)
+	return unfinished, wereSet(lists.Set(p.RevertedSecrets, undone))
 }

@@ -356,8 +356,10 @@ type Pool struct {
 	// The maintenance that SetMaintenance began, if any. Clients also get the maintenance page while
 	// backend.maintenance.enabled is set.
 	ManualMaintenance *ManualMaintenance `protobuf:"bytes,98,opt,name=manual_maintenance,json=manualMaintenance,proto3" json:"manual_maintenance,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// Whether maintenance keeps this worker pool without droplets. It returns to its desired size afterwards.
+	Stopped       bool `protobuf:"varint,171,opt,name=stopped,proto3" json:"stopped,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Pool) Reset() {
@@ -738,6 +740,13 @@ func (x *Pool) GetManualMaintenance() *ManualMaintenance {
 		return x.ManualMaintenance
 	}
 	return nil
+}
+
+func (x *Pool) GetStopped() bool {
+	if x != nil {
+		return x.Stopped
+	}
+	return false
 }
 
 // Maintenance that a caller began with SetMaintenance.
@@ -7654,7 +7663,7 @@ var File_doproxy_v1_resources_proto protoreflect.FileDescriptor
 const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\n" +
 	"\x1adoproxy/v1/resources.proto\x12\n" +
-	"doproxy.v1\x1a\x1cdoproxy/v1/autoscaling.proto\x1a\x18doproxy/v1/rollout.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x19google/api/resource.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x90\x15\n" +
+	"doproxy.v1\x1a\x1cdoproxy/v1/autoscaling.proto\x1a\x18doproxy/v1/rollout.proto\x1a\x1fgoogle/api/field_behavior.proto\x1a\x19google/api/resource.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xb0\x15\n" +
 	"\x04Pool\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\bR\x04name\x12/\n" +
 	"\x0fhostname_prefix\x18\x02 \x01(\tB\x06\xe0A\x01\xe0A\x05R\x0ehostnamePrefix\x12\"\n" +
@@ -7710,7 +7719,8 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\tdiagnosis\x18[ \x01(\v2\x15.doproxy.v1.DiagnosisB\x03\xe0A\x03H\x03R\tdiagnosis\x88\x01\x01\x12\x1a\n" +
 	"\x03url\x18a \x01(\tB\x03\xe0A\x03H\x04R\x03url\x88\x01\x01\x12.\n" +
 	"\x04lock\x18\xaa\x01 \x01(\v2\x14.doproxy.v1.PoolLockB\x03\xe0A\x03R\x04lock\x12Q\n" +
-	"\x12manual_maintenance\x18b \x01(\v2\x1d.doproxy.v1.ManualMaintenanceB\x03\xe0A\x03R\x11manualMaintenance:,\xeaA)\n" +
+	"\x12manual_maintenance\x18b \x01(\v2\x1d.doproxy.v1.ManualMaintenanceB\x03\xe0A\x03R\x11manualMaintenance\x12\x1e\n" +
+	"\astopped\x18\xab\x01 \x01(\bB\x03\xe0A\x03R\astopped:,\xeaA)\n" +
 	"\fdoproxy/Pool\x12\fpools/{pool}*\x05pools2\x04poolB\n" +
 	"\n" +
 	"\b_desiredB\f\n" +

@@ -36,7 +36,7 @@ func OfTraffic(st *inventory.State, p *inventory.Pool, now time.Time) *inventory
 	renamed := OfRename(st, p)
 	switch {
 	case p.IsInMaintenance():
-		return new(ofMaintenance(p))
+		return new(ofMaintenance(st, p))
 	case p.IsStopped():
 		return ofStoppedWorkers(st, p)
 	case serving == 0 && p.Desired == 0 && p.Members == nil:
@@ -71,7 +71,7 @@ func OfTraffic(st *inventory.State, p *inventory.Pool, now time.Time) *inventory
 }
 
 // ofMaintenance returns the condition of a pool in maintenance. Its fix names everything that keeps the page up.
-func ofMaintenance(p *inventory.Pool) inventory.Condition {
+func ofMaintenance(st *inventory.State, p *inventory.Pool) inventory.Condition {
 	const message, unsetKey = "clients get the maintenance page", "set backend.maintenance.enabled to false"
 	manual := p.ManualMaintenance
 	if manual == nil {
@@ -84,9 +84,21 @@ func ofMaintenance(p *inventory.Pool) inventory.Condition {
 	}
 	text := message
 	if manual.StopsWork {
-		text += ", and scheduled jobs and linked workers are stopped"
+		text += ", and scheduled jobs and linked workers " + describeStop(st, release.Group(st, p)...)
 	}
 	return ofPool(inventory.EventPoolMaintenance, p.Name, manual.Since, text+". Maintenance was "+manual.String(), fix)
+}
+
+// describeStop says whether the workers and jobs of some pools have stopped yet.
+func describeStop(st *inventory.State, pools ...*inventory.Pool) string {
+	for _, p := range pools {
+		for _, d := range st.PoolDroplets(p.Name) {
+			if p.Worker || st.RunsJob(d.Name) {
+				return "are stopping (" + d.Name + " still works)"
+			}
+		}
+	}
+	return "are stopped"
 }
 
 // ofStoppedWorkers returns the condition of a stopped worker pool, or nil if it is about to resume.
@@ -95,7 +107,7 @@ func ofStoppedWorkers(st *inventory.State, p *inventory.Pool) *inventory.Conditi
 	if stopper == nil {
 		return nil
 	}
-	message := "its workers are stopped for the maintenance of pool " + stopper.Name
+	message := "its workers " + describeStop(st, p) + " for the maintenance of pool " + stopper.Name
 	fix := "`doproxy maintenance off " + stopper.Name + "`"
 	return new(ofPool(inventory.EventPoolMaintenance, p.Name, stopper.ManualMaintenance.Since, message, fix))
 }

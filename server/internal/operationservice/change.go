@@ -142,7 +142,9 @@ func withResult(step change.Step, m *pb.Operation, failure error) (_ change.Step
 		m.Target = api.PoolName(step.Pool)
 	}
 	if p := m.GetProgress().GetPool(); p != nil { // its specification may be large
-		m.GetProgress().Pool = &pb.Pool{Name: p.Name, Desired: p.Desired, Serving: p.Serving, Starting: p.Starting, Leaving: p.Leaving}
+		m.GetProgress().Pool = &pb.Pool{
+			Name: p.Name, Desired: p.Desired, Serving: p.Serving, Starting: p.Starting, Leaving: p.Leaving, Stopped: p.Stopped,
+		}
 	}
 	step.Result, err = protojson.Marshal(m)
 	return step, err

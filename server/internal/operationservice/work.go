@@ -1,6 +1,7 @@
 package operationservice
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -54,7 +55,21 @@ func (w *workWait) evaluate(st *inventory.State, p *inventory.Pool, now time.Tim
 		return m, time.Time{}, nil
 	}
 	m.Message = "waiting for " + phrase.List(awaited)
+	if !stops {
+		err = withEndedMaintenance(err, p)
+	}
 	return m, next, err
+}
+
+// withEndedMaintenance adds to the error of workers that cannot start that it has not kept the site closed. err may be nil.
+func withEndedMaintenance(err error, p *inventory.Pool) error {
+	cause, ok := errors.AsType[*api.Error](err)
+	if !ok {
+		return err
+	}
+	explained := *cause
+	explained.Message = "the maintenance of " + p.Name + " has ended, but its workers have not started: " + cause.Message
+	return &explained
 }
 
 // hasSize reports whether a worker pool has stopped or resumed. The error says why it cannot.

@@ -114,10 +114,18 @@ func checkSecretsSettled(st *inventory.State, p *inventory.Pool) error {
 		}
 		if len(unfinished) > 0 {
 			return unsettled(p, "the change of "+phrase.ShortList(unfinished)+" has not finished rolling out in pool "+member.Name,
-				"wait with `doproxy rollout status "+member.Name+" --follow`")
+				adviseOnRollout(st, member))
 		}
 	}
 	return nil
+}
+
+// adviseOnRollout says how a pool's unfinished rollout can end.
+func adviseOnRollout(st *inventory.State, p *inventory.Pool) string {
+	if release.StateOf(st, p).NeedsOperator() || p.CurrentRelease().State.NeedsOperator() {
+		return "that rollout has failed or is paused, so follow the fix in `doproxy rollout status " + p.Name + "`"
+	}
+	return "wait with `doproxy rollout status " + p.Name + " --follow`"
 }
 
 func unsettled(p *inventory.Pool, why, fix string) error {
