@@ -37,7 +37,8 @@ func OutOfBounds(p *inventory.Pool, n int64) error {
 // WorkStopped rejects a new size for a worker pool that the maintenance of another pool has stopped.
 func WorkStopped(p, stopper *inventory.Pool) error {
 	return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonWorkStopped, Claim: api.NothingChanged, Subject: api.PoolName(p.Name),
-		Message:  fmt.Sprintf("pool %s is stopped for the maintenance of pool %s: run `doproxy maintenance off %[2]s` first", p.Name, stopper.Name),
+		Message: fmt.Sprintf("pool %s is stopped for the maintenance of pool %s: run `doproxy maintenance off %[2]s` first",
+			p.Name, stopper.Name),
 		Metadata: map[string]string{"pool": p.Name}}
 }
 
