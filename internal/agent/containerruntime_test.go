@@ -59,10 +59,10 @@ func TestContainerSettingsAreChecked(t *testing.T) {
 		}
 		c.expect(0, apply(`memory: none, entrypoint: [""]`), "init")
 		for command, want := range map[string]string{
-			"run shop sh": "POOL -- COMMAND", "run shop -- sh": "no droplet that serves", "exec web -- sh": "no template.container",
+			"run shop sh": "POOL -- COMMAND", "run shop -- sh": "no serving droplet", "exec web -- sh": "no template.container",
 			"exec shop --droplet web-0 -- sh": "is not in pool shop",
 
-			"run shop -- echo  --after-an-empty-argument": "no droplet that serves",
+			"run shop -- echo  --after-an-empty-argument": "no serving droplet",
 		} {
 			if _, errs, exit := c.Try(strings.Split(command, " ")...); exit != cli.ExitUsage || !strings.Contains(errs, want) {
 				t.Errorf("%s: exit code %d, %s", command, exit, errs)

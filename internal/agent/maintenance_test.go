@@ -142,7 +142,7 @@ func TestRepeatedMaintenanceOffStillFailsItsChecks(t *testing.T) {
 		}
 
 		d.Doproxy("apply", "-f", d.sizedFile("min: 1\nrollout: {checks: [{path: /}]}"))
-		d.expect(4, "a new request ID", "maintenance", "off", "web", "--request-id", "m1")
+		d.expect(1, "a new request ID", "maintenance", "off", "web", "--request-id", "m1")
 		d.expect(0, "no longer serves its maintenance page", "maintenance", "off", "web", "--request-id", "m2")
 	})
 }
