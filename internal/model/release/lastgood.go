@@ -16,7 +16,8 @@ func LastGood(st *inventory.State, r *inventory.Rollout) *inventory.Generation {
 	}
 
 	earlier := lastAlternative(st, r, func(g *inventory.Generation) bool { return IsRejected(st, g) })
-	if earlier == nil && IsInProgress(r) { // abandoning a rollout only keeps the droplets that serve
+	isUnfinished := IsInProgress(r) && !IsReopened(st, r)
+	if earlier == nil && isUnfinished { // abandoning a rollout only keeps the droplets that serve
 		return previous
 	}
 	return earlier
