@@ -67,6 +67,7 @@ func TestContainers(t *testing.T) {
 	}
 
 	ci := s.newCI()
+	previous := s.logOnOneDroplet()
 	ci.must("deploy", "web", s.push("v2"))
 	s.mustServe("v2|" + appPassword + "|" + appText)
 	if got := s.reported("v2 "); !slices.Equal(got, []string{"v2 migrate", "v2 serve", "v2 serve"}) {
@@ -76,6 +77,8 @@ func TestContainers(t *testing.T) {
 	s.checkListeners()
 	s.checkMetadataUsers()
 	s.checkLogsFollow()
+	s.awaitReports(slices.Repeat([]string{"v1 serve stopped"}, 4)...)
+	s.checkKeptLog(previous)
 	s.checkUndo("v1|" + appPassword + "|" + appText)
 
 	out, _, err := ci.until("", 0, "deploy", "web", s.push("crashing"))
@@ -84,7 +87,7 @@ func TestContainers(t *testing.T) {
 	}
 	visitors.more(40)
 	visitors.end()
-	s.checkRejected(ci)
+	rejection := s.checkRejected(ci)
 	s.mustServe("v1|" + appPassword + "|" + appText)
 	s.checkCommands("web", "v1"+appPassword, "/app")
 	s.checkReachesDroplet("web")
@@ -95,6 +98,8 @@ func TestContainers(t *testing.T) {
 	s.checkLeftovers("jobs")
 	s.checkOneOffs(ci)
 	s.checkScaleInWaits()
+	s.wantIn(s.readStoredLog(out), "fatal: the database rejects password ***")
+	s.wantIn(s.readStoredLog(rejection), "relation users does not exist")
 	s.awaitReports("v1 work", "v1 work stopped", "v1 work", "v1 work stopped")
 	if got := s.reported("user data"); len(got) > 0 {
 		rerun.Forbid(t, rerun.ViolatedInvariant)
@@ -206,10 +211,9 @@ func (s *containerSite) dropletOf(pool string) (newest dosim.DropletView) {
 	return newest
 }
 
-// checkUndo rolls back the second rollout, once the containers of both have received SIGTERM.
+// checkUndo rolls back the second rollout. The kept droplets' containers must have stopped.
 func (s *containerSite) checkUndo(want string) {
 	s.t.Helper()
-	s.awaitReports(slices.Repeat([]string{"v1 serve stopped"}, 4)...)
 	newest, began := s.dropletOf("web"), time.Now()
 	s.must("rollout", "undo", "web", "--no-wait")
 	for same := 0; same < 20; same++ {
@@ -228,8 +232,8 @@ func (s *containerSite) checkUndo(want string) {
 	}
 }
 
-// checkRejected deploys an image that passes its health check, and responds with 500 to every client.
-func (s *containerSite) checkRejected(ci *laptop) {
+// checkRejected deploys an image that passes its health check, and responds with 500 to every client. It returns the output.
+func (s *containerSite) checkRejected(ci *laptop) string {
 	s.t.Helper()
 	visitors := startLoad(s.t, []node{{Name: site, HTTP: "https://" + site + "/", transport: s.client.Transport}}, 40)
 	defer visitors.stop()
@@ -244,6 +248,7 @@ func (s *containerSite) checkRejected(ci *laptop) {
 	if visitors.more(40); visitors.failed.Load() > failed || len(s.reported("v1 serve stopped")) > stopped {
 		s.t.Errorf("requests still fail, or a good container was stopped: %q", s.reported("serve"))
 	}
+	return out
 }
 
 // checkMetadataUsers requests the user data, which has the secrets, from the simulator's metadata service.

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/doproxy/doproxy/cloud/dosim/machine"
 )
 
 //test:schedule alone (one lost request fails it)
@@ -22,6 +24,41 @@ func TestDatabaseMoveInANewCluster(t *testing.T) {
 	y.deleteCluster()
 }
 
+// declareCheck makes the home page a declared check, until pools.yml is applied again.
+func (y *year) declareCheck() {
+	withCheck := strings.NewReplacer("    min: 2\n", "    min: 2\n    rollout: {checks: [{path: /}]}\n")
+	y.write("checked.yml", withCheck.Replace(y.read("pools.yml")))
+	y.typed("doproxy apply --yes -f checked.yml")
+}
+
+// failToMoveDatabase tries to open the site while the database is down, and after a wrong connection string. It then abandons the move.
+func (y *year) failToMoveDatabase() {
+	y.declareCheck()
+	y.typed("doproxy maintenance on web --stop-work")
+
+	y.database.setDown(true)
+	y.wantStillClosed("GET /")
+	y.database.setDown(false)
+
+	closedPort := "http://" + machine.HubAddress.String() + ":6381/"
+	y.checkOutput(y.checkExit(y.laptop, 5, "echo "+closedPort+" | doproxy secret set web DATABASE_URL"), "connection refused")
+	y.wantStillClosed("a rollback has undone the change of DATABASE_URL")
+
+	y.typed("doproxy maintenance off web --skip-guard")
+	y.wantRelease(y.address)
+}
+
+// wantStillClosed checks that `maintenance off` fails for a reason, and lets neither visitors nor workers back.
+func (y *year) wantStillClosed(reason string) {
+	y.checkOutput(y.checkExit(y.laptop, 4, "doproxy maintenance off web"), reason)
+	if got := y.get(y.address, "https://"+site, "").status; got != http.StatusServiceUnavailable {
+		y.failAtEndf("after the failed `maintenance off`: got the status %d, want 503", got)
+	}
+	if got := y.output("droplet", "list", "jobs"); strings.Contains(got, "jobs-") {
+		y.failAtEndf("after the failed `maintenance off`: got the workers %s, want none", got)
+	}
+}
+
 // moveDatabase follows the manual. Nothing may write during the copy, whatever the pipeline does meanwhile.
 func (y *year) moveDatabase() {
 	step := func(command string) time.Duration {
@@ -29,9 +66,7 @@ func (y *year) moveDatabase() {
 		y.typed(y.manualStep("docs/databases.md", "Move the database", command))
 		return time.Since(began).Round(100 * time.Millisecond)
 	}
-	withCheck := strings.NewReplacer("    min: 2\n", "    min: 2\n    rollout: {checks: [{path: /}]}\n")
-	y.write("checked.yml", withCheck.Replace(y.read("pools.yml")))
-	y.typed("doproxy apply --yes -f checked.yml")
+	y.declareCheck()
 	releases := y.countReleases()
 
 	stopping := step("doproxy rollout pause")

@@ -27,6 +27,8 @@ func liveFirstYear(t *testing.T, store string) {
 	y.step("invite a colleague and a pipeline", y.invite)
 	y.withFailures("deploy a bad release", y.deployBadRelease)
 	y.step("deploy a good release", y.deployGoodRelease)
+	y.step("let a developer run a command", y.runOneOffAsDeveloper)
+	y.withFailures("fail to move the database", y.failToMoveDatabase)
 	y.withFailures("move the database", y.moveDatabase) // while the pipeline's file is current
 	y.step("rotate the password", y.rotatePassword)
 	y.step("use the earlier files", y.useEarlierFiles)
@@ -82,9 +84,7 @@ func (y *year) turnOnHTTPS() {
 
 // invite gives Alice the admin role and a password for /admin. The pipeline gets a token, and a file without secrets.
 func (y *year) invite() {
-	y.alice = &laptop{t: y.t, hub: y.hub, home: y.t.TempDir()}
-	invitation := regexp.MustCompile(`doproxy access join \S+`).FindString(y.typed("doproxy access invite alice --role admin"))
-	y.alice.typed(invitation)
+	y.alice = y.join("alice --role admin")
 
 	hash := strings.TrimSpace(y.typed("echo " + adminPassword + " | doproxy hash-password"))
 	users := fmt.Sprintf("      https_only: true\n      access: [{path: /admin, basic_auth: {alice: %q, owner: %[1]q}}]\n", hash)
@@ -94,6 +94,24 @@ func (y *year) invite() {
 	y.typed(strings.Replace(y.manual("docs/ci-cd.md", "Create credentials"), "--pool web", "--pool web --pool jobs", 1))
 	y.setUpPipeline()
 	y.pipeline.typed("doproxy apply -f pools.yml --yes --timeout 30m")
+}
+
+// join returns the laptop of a colleague who has used an invitation.
+func (y *year) join(nameAndFlags string) *laptop {
+	colleague := &laptop{t: y.t, hub: y.hub, home: y.t.TempDir()}
+	colleague.typed(regexp.MustCompile(`doproxy access join \S+`).FindString(y.typed("doproxy access invite " + nameAndFlags)))
+	return colleague
+}
+
+// runOneOffAsDeveloper invites two operators without SSH, of whom only one may deploy.
+func (y *year) runOneOffAsDeveloper() {
+	developer := y.join("bob --role operator --pool web --allow-apply")
+	y.checkOutput(y.checkExit(developer, 0, "doproxy job run web -- /app release 'two words'"), `["two words"] ***`)
+	y.checkOutput(y.typed("doproxy job list web"), "one-off by certificate:bob")
+	y.checkExit(developer, 8, "doproxy job run jobs -- /app release")
+
+	operator := y.join("carol --role operator --pool web")
+	y.checkOutput(y.checkExit(operator, 8, "doproxy job run web -- /app release"), "--allow-apply")
 }
 
 func (y *year) deployBadRelease() {
@@ -142,14 +160,15 @@ func (y *year) useEarlierFiles() {
 	y.wantIn(y.typed("doproxy rollback web --with-secrets --dry-run"), "brings back an earlier version of secret PASSWORD")
 }
 
-// moveSecretToEnv moves TEXT, and gives it a new value. The same release makes the application check its host name.
+// moveSecretToEnv moves TEXT, and then gives it a new value. The first release also makes the application check its host name.
 func (y *year) moveSecretToEnv() {
 	y.isTextSecret = false
 	y.writeSecrets(y.password)
 	const secretsFile = "        secrets_file: secrets.env\n"
-	out := y.apply(secretsFile, secretsFile+"        env: {TEXT: live, ALLOWED_HOSTS: '"+site+"'}\n")
-
+	out := y.apply(secretsFile, secretsFile+"        env: {TEXT: "+y.text+", ALLOWED_HOSTS: '"+site+"'}\n")
 	y.followAdvice(out, "doproxy secret delete web TEXT")
+
+	y.apply("TEXT: "+y.text, "TEXT: live")
 	y.text = "live"
 }
 
