@@ -2,7 +2,6 @@ package auth
 
 import (
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -16,8 +15,8 @@ func (i *Identity) checkCommands() error {
 	if i.MayRunCommands() {
 		return nil
 	}
-	e := errRoleTooSmall(i, "a one-off command", inventory.RoleAdmin)
-	e.Message += ". It can read the pool's secrets, so an operator needs the right to deploy there"
+	e := denied(i, api.ReasonRoleMissing,
+		"a one-off command can read the pool's secrets, so it requires the right to deploy there, which "+i.Name+" lacks")
 	e.Metadata["fix"] = "ask an admin for an invitation or a token with --role operator --pool POOL --allow-apply"
 	e.Claim = api.NothingChanged
 	return e

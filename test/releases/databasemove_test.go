@@ -176,6 +176,21 @@ func TestMaintenanceOnWithdrawsAnEndThatAwaitsItsChecks(t *testing.T) {
 	})
 }
 
+func TestStatusShowsAnEndThatAwaitsItsChecks(t *testing.T) {
+	run(t, checkedShop("min: 1"), func(s site) {
+		const pending = "it ends once the declared checks pass"
+		s.expect(0, "maintenance on shop")
+		s.script("shop", "v1", failsBesideHome)
+		s.expect(0, "maintenance off shop --no-wait")
+		time.Sleep(5 * time.Second)
+		output, _ := s.try("status")
+		s.wantMatch("status during the checks", output, pending)
+
+		time.Sleep(time.Minute)
+		s.wantOmitted("status", pending)
+	})
+}
+
 func TestMaintenanceOffWaitsForSecretsThatWereSetMeanwhile(t *testing.T) {
 	t.Run("unfinished", func(t *testing.T) {
 		run(t, shop("min: 2"), func(s site) {

@@ -50,13 +50,17 @@ func (s site) wantNoJobCondition() {
 //test:tier core
 func TestOneOffCommandIsForDeployers(t *testing.T) {
 	run(t, shop("min: 1")+jobs("min: 1"), func(s site) {
-		deployer, operator := s.operatorFlag("alice", "--pool shop --allow-apply"), s.operatorFlag("bob", "--pool shop")
+		deployer := s.operatorFlag("alice", "--pool shop --allow-apply")
+		operator := s.operatorFlag("bob", "--pool shop")
 		s.scriptJobs(time.Second, 0)
 		s.expect(0, deployer+"job run shop -- backfill --password=hunter22", "  | 42 rows", "Success", "doproxy job stop shop run-")
 		s.expect(0, deployer+"job list shop", "one-off by token:alice", "$ backfill", "42 rows")
 
+		s.Doproxy("job", "run", "shop", "--", "sh", "-c", "echo $HOME", "")
+		s.expect(0, "job list shop", "$ sh -c 'echo $HOME' ''")
+
 		s.expect(8, deployer+"job run jobs -- true", "may only access pool shop")
-		s.expect(8, operator+"job run shop -- true", "can read the pool's secrets", "--allow-apply")
+		s.wantNone(s.expect(8, operator+"job run shop -- true", "can read the pool's secrets", "--allow-apply"), "role admin")
 		s.expect(8, operator+"job stop shop "+s.JobRuns()[0].Job)
 		for hidden, caller := range map[string]string{"42 rows": operator, "backfill": operator, "hunter22": deployer} {
 			if strings.Contains(s.expect(0, caller+"job list shop -o json", "succeeded"), hidden) {
@@ -89,7 +93,7 @@ func TestOneOffCommandLimits(t *testing.T) {
 			for range 5 {
 				s.requestCommand()
 			}
-			s.expect(4, "job run shop -- true", "5 one-off commands have not ended")
+			s.expect(4, "job run shop -- true", "5 one-off commands are still running")
 			time.Sleep(90 * time.Second)
 		}
 		if got := len(s.State().OneOffs("shop")); got != 10 {
@@ -110,9 +114,9 @@ func TestOneOffCommandOutlivesItsLeaderUntilStopped(t *testing.T) {
 		time.Sleep(time.Minute)
 		s.expect(0, "job list shop "+name, "running on shop-0")
 
-		s.expect(0, "job stop shop "+name, "has ended")
+		s.expect(0, "job stop shop "+name, "is no longer running")
 		s.expect(0, "job list shop "+name, "it was stopped by")
-		s.expect(0, "job stop shop "+name, "has ended")
+		s.expect(0, "job stop shop "+name, "is no longer running")
 		s.expect(3, "job stop shop other")
 		if runs := s.JobRuns(); len(runs) != 1 || runs[0].Ends.After(time.Now()) {
 			s.t.Errorf("got the runs %+v, want one that has ended", runs)

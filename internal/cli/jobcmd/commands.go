@@ -2,11 +2,15 @@
 package jobcmd
 
 import (
+	"strings"
+
 	"github.com/spf13/cobra"
 
 	"github.com/doproxy/doproxy/internal/cli/command"
 	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/scaffold/manifest"
 	"github.com/doproxy/doproxy/internal/cli/session"
+	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/ui/view"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -37,7 +41,7 @@ func listJobs(s *session.Session, args []string) error {
 			due := view.Stamp(r.GetDueTime()) + output.If(r.GetManual(), " (manual)", "")
 			s.Print(output.If(i == 0, "\n", "") + s.Style.Text(j.GetName()+" "+due+" "+view.JobRunSummary(r)))
 			if len(j.GetCommand()) > 0 {
-				s.Print("  $ " + output.QuoteArgs(j.GetCommand()) + "\n")
+				s.Print("  $ " + strings.Join(lists.Map(j.GetCommand(), manifest.Quote), " ") + "\n")
 			}
 			s.Print(view.Each(r.GetOutput(), output.LogLine))
 		}

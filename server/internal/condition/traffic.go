@@ -86,7 +86,11 @@ func ofMaintenance(st *inventory.State, p *inventory.Pool) inventory.Condition {
 	if manual.StopsWork {
 		text += ", and scheduled jobs and linked workers " + describeStop(st, release.Group(st, p)...)
 	}
-	return ofPool(inventory.EventPoolMaintenance, p.Name, manual.Since, text+". Maintenance was "+manual.String(), fix)
+	text += ". Maintenance was " + manual.String()
+	if p.IsEndingMaintenance() {
+		text += ", and it ends once the declared checks pass"
+	}
+	return ofPool(inventory.EventPoolMaintenance, p.Name, manual.Since, text, fix)
 }
 
 // describeStop says whether the workers and jobs of some pools have stopped yet.
