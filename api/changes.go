@@ -17,9 +17,11 @@ import (
 // PoolChanges are the fields in which two pools differ, in the order in which they are declared, with hashes in place of secrets.
 // before is nil for a pool that did not exist.
 func PoolChanges(meta *inventory.Meta, before, after *inventory.Pool) []*pb.FieldChange {
-	old, desired := inventory.PoolSpec{Name: after.Name}, ""
+	old := inventory.PoolSpec{Name: after.Name}
+	desired := ""
 	if before != nil {
-		old, desired = before.PoolSpec, fmt.Sprint(before.WithoutStop().Desired)
+		old = before.PoolSpec
+		desired = fmt.Sprint(before.WithoutStop().Desired)
 	}
 	found := specChanges(withHashes(meta, old), withHashes(meta, after.PoolSpec), before == nil)
 	found = append(found, maintenanceChanges(before, after)...)

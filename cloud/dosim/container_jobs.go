@@ -73,7 +73,8 @@ func (s *Sim) stopCommand(d *droplet, id string, now time.Time) {
 	}
 	if run := &s.state.JobRuns[i]; now.Before(run.Ends) {
 		failed.ExitCode = killedCode
-		run.Ends, run.Result = now, failed
+		run.Ends = now
+		run.Result = failed
 	}
 }
 
@@ -110,7 +111,8 @@ func (s *Sim) startJob(d *droplet, name, id string, job unit.Job, now time.Time)
 	if b.DropResponses {
 		return 0, nil
 	}
-	status.IsBusy, status.Run.State = true, unit.ReleaseRunning
+	status.IsBusy = true
+	status.Run.State = unit.ReleaseRunning
 	return http.StatusOK, status
 }
 

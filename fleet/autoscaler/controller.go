@@ -81,7 +81,7 @@ func (c *controller) plan(v control.View) control.Plan {
 	return plan
 }
 
-// isAutoscaled reports whether a pool's size follows its load now.
+// isAutoscaled reports whether a pool autoscales now.
 func isAutoscaled(record *inventory.Pool) bool {
 	return record.Autoscaling.IsActive() && !record.IsStopped()
 }

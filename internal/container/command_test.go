@@ -76,7 +76,8 @@ func TestUnitStopsOneOffCommand(t *testing.T) {
 	t.Parallel()
 	d := newDroplet(t, unit.Config{Command: shell("await never")})
 	d.boot()
-	stop, waiting := unit.CommandRequest{Stop: true}, starting(shell("await finish"))
+	stop := unit.CommandRequest{Stop: true}
+	waiting := starting(shell("await finish"))
 	d.awaitCommand("run-a", waiting, unit.ReleaseRunning)
 	d.awaitCommand("run-b", waiting, unit.ReleaseRunning)
 

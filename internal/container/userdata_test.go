@@ -60,7 +60,8 @@ func TestSizeLimit(t *testing.T) {
 	ascii85.Encode(text, random)
 	for size := 32 << 10; size < len(text); size += 1 << 10 {
 		c := &inventory.Container{Image: "shop", Secrets: map[string]string{"A": string(text[:size])}}
-		switch x, rendered := container.SizeViolation(c), len(container.UserData(state, new(inventory.Pool), new(inventory.Droplet), c, c)); {
+		rendered := len(container.UserData(state, new(inventory.Pool), new(inventory.Droplet), c, c))
+		switch x := container.SizeViolation(c); {
 		case x != nil && size == 32<<10:
 			t.Errorf("the documented 32 KiB of secrets do not fit: %v", x)
 		case x == nil && rendered > 64<<10:

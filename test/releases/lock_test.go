@@ -34,7 +34,8 @@ func (s site) wantGeneration(pool string, want int64) {
 func TestLockRejectsReleasesOfOtherCallers(t *testing.T) {
 	asStaging := strings.NewReplacer("name: shop", "name: staging", "shop.test", "staging.test", ":v1", ":v2")
 	run(t, shop("min: 1")+asStaging.Replace(shop("min: 1")), func(s site) {
-		alice, ci := s.asOperator("alice"), s.asOperator("ci")
+		alice := s.asOperator("alice")
+		ci := s.asOperator("ci")
 		s.expect(0, "maintenance on shop"+alice)
 		s.expect(0, "rollout pause shop --reason moving"+alice, "is locked by token:alice", "doproxy rollout resume shop")
 		before := s.State().Pools.Get("shop").Mod
@@ -61,7 +62,8 @@ func TestLockRejectsReleasesOfOtherCallers(t *testing.T) {
 //test:tier core
 func TestLockLastsUntilItsOwnerResumes(t *testing.T) {
 	run(t, shop("min: 1"), func(s site) {
-		alice, ci := s.asOperator("alice"), s.asOperator("ci")
+		alice := s.asOperator("alice")
+		ci := s.asOperator("ci")
 		s.expect(0, "rollout pause shop --dry-run"+ci, "would be locked")
 		s.expect(0, "rollout pause shop --reason moving"+alice)
 		s.expect(0, "rollout pause shop --reason mine"+ci, "locked by token:alice", "moving")
@@ -87,7 +89,8 @@ func TestLockLastsUntilItsOwnerResumes(t *testing.T) {
 
 func TestLockAllowsWhatStartsNoRelease(t *testing.T) {
 	run(t, shop("min: 1, max: 3"), func(s site) {
-		alice, ci := s.asOperator("alice"), s.asOperator("ci")
+		alice := s.asOperator("alice")
+		ci := s.asOperator("ci")
 		s.expect(0, "deploy shop shop:v2")
 		s.expect(0, "rollout pause shop"+alice)
 
@@ -107,7 +110,8 @@ func TestLockAllowsWhatStartsNoRelease(t *testing.T) {
 
 func TestLockOfLinkedPoolRejectsReleasesOfItsSource(t *testing.T) {
 	run(t, shop("min: 1")+jobs("min: 1"), func(s site) {
-		alice, ci := s.asOperator("alice"), s.asOperator("ci")
+		alice := s.asOperator("alice")
+		ci := s.asOperator("ci")
 		s.expect(0, "rollout pause jobs"+alice)
 
 		s.expect(4, "deploy shop shop:v2"+ci, "pool jobs is locked by token:alice", "doproxy rollout resume jobs")
@@ -120,7 +124,8 @@ func TestLockOfLinkedPoolRejectsReleasesOfItsSource(t *testing.T) {
 
 func TestResumingTheOwnersRolloutKeepsTheLock(t *testing.T) {
 	run(t, shop("min: 1"), func(s site) {
-		alice, ci := s.asOperator("alice"), s.asOperator("ci")
+		alice := s.asOperator("alice")
+		ci := s.asOperator("ci")
 		s.expect(0, "rollout pause shop"+alice)
 		s.expect(0, "deploy shop shop:v2 --no-wait"+alice)
 		s.expect(0, "rollout pause shop"+alice, "is paused")

@@ -90,7 +90,8 @@ func TestRunThatNoLeaderSkippedIsNotMadeUp(t *testing.T) {
 //test:tier core
 func TestOnlyWhoStoppedTheWorkRunsJobs(t *testing.T) {
 	run(t, withScheduledJob, func(s site) {
-		alice, bob := s.operatorFlag("alice", "--pool shop,jobs --allow-apply"), s.operatorFlag("bob", "--pool shop --allow-apply")
+		alice := s.operatorFlag("alice", "--pool shop,jobs --allow-apply")
+		bob := s.operatorFlag("bob", "--pool shop --allow-apply")
 		sleepPastMinute(30 * time.Second)
 		s.storeWorkStop(true)
 		time.Sleep(time.Second)

@@ -14,14 +14,15 @@ import (
 
 func stopCommand(c *session.CLI) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "stop POOL JOB", Short: "Kill a one-off command, and wait until it has ended",
+		Use: "stop POOL JOB", Short: "Kill a one-off command, and wait until it exits",
 		Example: "  doproxy job stop shop run-k3x7q2ma", ValidArgsFunction: command.CompletePools(c, 1),
 	}
 	var requestID string
 	command.RequestIDFlag(cmd, &requestID)
 	waits := command.WaitFlags(cmd)
 	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
-		pool, job := args[0], args[1]
+		pool := args[0]
+		job := args[1]
 		req := &doproxyv1.StopCommandRequest{Pool: output.PoolName(pool), Job: job, RequestId: cmp.Or(requestID, session.NewRequestID())}
 		res, err := s.StopCommand(s.Ctx, req)
 		if err != nil {
@@ -34,7 +35,7 @@ func stopCommand(c *session.CLI) *cobra.Command {
 		if _, err := progress.Watch(s, progress.Idempotent, res.GetOperation(), func(*doproxyv1.Operation) {}); err != nil {
 			return err
 		}
-		return s.Showf(res, "Success: job %s has ended.\n", job)
+		return s.Showf(res, "Success: job %s is no longer running.\n", job)
 	})
 	return cmd
 }

@@ -172,14 +172,16 @@ func (in input) witnesses(run *inventory.JobRun) (droplets []*inventory.Droplet)
 
 // query asks one droplet about a run.
 func (c *controller) query(ctx context.Context, in input, d *inventory.Droplet, run string, starts bool) report {
-	r, target := report{droplet: d.Name}, container.TargetOf(in.state, d)
+	r := report{droplet: d.Name}
+	target := container.TargetOf(in.state, d)
 	if oneOff := in.oneOff(); oneOff != nil {
 		r.JobStatus, r.err = c.units.Command(ctx, target, run, commandRequest(oneOff, starts))
 	} else {
 		r.JobStatus, r.err = c.units.Job(ctx, target, in.job.Name, run, starts)
 	}
 	if errors.Is(r.err, container.ErrNotFound) {
-		r.isUnsupported, r.err = true, nil
+		r.isUnsupported = true
+		r.err = nil
 	}
 	return r
 }

@@ -8,7 +8,8 @@ import (
 )
 
 func TestAssignmentConflictsWithStopOfLinkedPool(t *testing.T) {
-	st, c := inventory.NewState(), controller{keys: inventory.KeysOf("test")}
+	st := inventory.NewState()
+	c := controller{keys: inventory.KeysOf("test")}
 	linked := inventory.Template{Container: &inventory.Container{From: "shop"}}
 	st.Pools.Set("shop", &inventory.Pool{PoolSpec: inventory.PoolSpec{Name: "shop"}, Mod: 7})
 	st.Pools.Set("admin", &inventory.Pool{PoolSpec: inventory.PoolSpec{Name: "admin", Template: linked}, Mod: 8})

@@ -114,7 +114,8 @@ func newToken(m *pb.Token, now time.Time) (*inventory.Token, error) {
 		token.Expires = m.GetExpireTime().AsTime().Truncate(time.Millisecond)
 		v.Check(token.Expires.After(now), "token.expire_time", token.Expires.Format(time.RFC3339), "must be in the future")
 	}
-	v.Check(!token.AllowApply || role == inventory.RoleOperator && len(pools) > 0, "token.allow_apply", true,
+	isPoolOperator := role == inventory.RoleOperator && len(pools) > 0
+	v.Check(!token.AllowApply || isPoolOperator, "token.allow_apply", true,
 		"requires the operator role and a pool: add --role operator --pool NAME")
 	v.Check(!m.GetInvitation() || !token.Expires.IsZero() && token.Expires.Sub(now) <= maxInvitationLife, "token.expire_time",
 		token.Expires.Format(time.RFC3339), "must be within 7 days for an invitation")

@@ -18,7 +18,8 @@ func restoredLock(v *api.Violations, req *pb.ApplyRequest) *inventory.PoolLock {
 	}
 
 	const maxCaller, fix = 300, ": use an unchanged backup"
-	field, caller := req.GetPool().GetName()+".restored_lock", saved.GetCaller()
+	field := req.GetPool().GetName()+".restored_lock"
+	caller := saved.GetCaller()
 	v.Check(caller != "" && len(caller) <= maxCaller, field+".caller", caller, "must be an identity, such as token:ci"+fix)
 	v.Check(saved.GetStartTime().IsValid(), field+".start_time", "", "must be a time"+fix)
 	v.Check(len(saved.GetReason()) <= apierror.MaxReason, field+".reason", "", "is too long"+fix)

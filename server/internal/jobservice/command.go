@@ -56,7 +56,8 @@ func (s *Service) RunCommand(ctx context.Context, req *pb.RunCommandRequest) (*p
 
 // parseOneOff validates a request. Its errors do not quote the command, which may have secrets.
 func parseOneOff(req *pb.RunCommandRequest, caller string) (*inventory.OneOff, error) {
-	command, timeout := req.GetCommand(), time.Duration(schema.WithDefaults(inventory.Job{}).Timeout)
+	command := req.GetCommand()
+	timeout := time.Duration(schema.WithDefaults(inventory.Job{}).Timeout)
 	if req.GetTimeout() != nil {
 		timeout = req.GetTimeout().AsDuration()
 	}
@@ -80,7 +81,7 @@ func checkMayRunCommand(ctx context.Context, st *inventory.State, p *inventory.P
 	}
 	active := slices.DeleteFunc(st.OneOffs(p.Name), func(h *inventory.JobHistory) bool { return !h.IsActive() })
 	if len(active) >= maxActiveCommands {
-		return blocked(p, what, fmt.Sprintf("%d one-off commands have not ended; see `doproxy job list %s`", len(active), p.Name))
+		return blocked(p, what, fmt.Sprintf("%d one-off commands are still running or pending; see `doproxy job list %s`", len(active), p.Name))
 	}
 	return nil
 }
@@ -117,7 +118,8 @@ func markStopped(h *inventory.JobHistory, caller string) {
 	h.OneOff = new(*h.OneOff)
 	h.OneOff.StoppedBy = caller
 	if r := &h.Runs[0]; r.State == inventory.JobPending {
-		r.State, r.Ended = inventory.JobFailed, time.Now().UTC()
+		r.State = inventory.JobFailed
+		r.Ended = time.Now().UTC()
 		r.Message = "it was stopped by " + caller + " before it started"
 	}
 }

@@ -35,7 +35,8 @@ func (s *Service) ListJobs(ctx context.Context, req *pb.ListJobsRequest) (*pb.Li
 	if err != nil {
 		return nil, err
 	}
-	visible, res := scope.Visible(ctx, st), new(pb.ListJobsResponse)
+	visible := scope.Visible(ctx, st)
+	res := new(pb.ListJobsResponse)
 	if req.GetPool()+req.GetJob() == "" {
 		for _, pool := range slices.Sorted(visible.Pools.Keys()) {
 			res.Jobs = append(res.Jobs, declaredJobs(st, st.Pools.Get(pool), false)...)
@@ -63,7 +64,8 @@ func declaredJobs(st *inventory.State, p *inventory.Pool, showsOutput bool) (all
 	declared, _ := job.Serving(st, p)
 	for _, j := range declared {
 		status := statusOf(st.JobHistory(p.Name, j.Name), showsOutput)
-		status.Cron, status.TimeZone = j.Cron, j.TimeZone
+		status.Cron = j.Cron
+		status.TimeZone = j.TimeZone
 		status.Stopped = j.Cron != "" && st.WorkStoppedBy(p) != nil
 		if !status.GetStopped() {
 			status.NextTime = api.Timestamp(job.Next(j, time.Now()))

@@ -25,7 +25,8 @@ func (s *Service) lock(ctx context.Context, c *rolloutChange, reason string) *pb
 
 // unlock ends the lock of a locked pool.
 func (s *Service) unlock(ctx context.Context, c *rolloutChange) (*pb.Rollout, error) {
-	lock, caller := c.pool.Lock, auth.FromContext(ctx)
+	lock := c.pool.Lock
+	caller := auth.FromContext(ctx)
 	if err := caller.CheckUnlock(lock); err != nil {
 		return nil, err
 	}
