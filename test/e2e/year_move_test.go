@@ -37,7 +37,7 @@ func (y *year) failToMoveDatabase() {
 	y.typed("doproxy maintenance on web --stop-work")
 
 	y.database.setDown(true)
-	y.wantStillClosed("GET /")
+	y.wantStillClosed("its declared checks did not pass")
 	y.database.setDown(false)
 
 	closedPort := "http://" + machine.HubAddress.String() + ":6381/"

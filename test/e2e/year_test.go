@@ -107,7 +107,7 @@ func (y *year) join(nameAndFlags string) *laptop {
 func (y *year) runOneOffAsDeveloper() {
 	developer := y.join("bob --role operator --pool web --allow-apply")
 	y.checkOutput(y.checkExit(developer, 0, "doproxy job run web -- /app release 'two words'"), `["two words"] ***`)
-	y.checkOutput(y.typed("doproxy job list web"), "one-off by certificate:bob")
+	y.checkOutput(y.typed("doproxy job list web"), "one-off by issued-certificate:bob")
 	y.checkExit(developer, 8, "doproxy job run jobs -- /app release")
 
 	operator := y.join("carol --role operator --pool web")

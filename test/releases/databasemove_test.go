@@ -234,6 +234,32 @@ func TestMaintenanceOffWaitsForSecretsThatWereSetMeanwhile(t *testing.T) {
 	})
 }
 
+func TestMaintenanceOffWaitsForANewSecretThatWasRolledBack(t *testing.T) {
+	for name, rollBack := range map[string]func(s site, deploy string){
+		"automatically": func(s site, deploy string) {
+			s.script("shop", "v2", failsBesideHome)
+			s.expect(5, deploy)
+		},
+		"by request": func(s site, deploy string) {
+			s.expect(0, deploy)
+			s.expect(0, "rollback shop")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, checkedShop("min: 1"), func(s site) {
+				secrets := s.file("NEW_DB=second-database\n")
+				s.expect(0, "maintenance on shop --stop-work")
+				rollBack(s, "deploy shop shop:v2 --secrets-file "+secrets)
+				s.expect(4, "maintenance off shop", "a rollback has undone the change of NEW_DB")
+				s.wantStopped()
+
+				s.expect(0, "secret set shop -f "+secrets)
+				s.expect(0, "maintenance off shop")
+			})
+		})
+	}
+}
+
 func TestMaintenanceOffRecommendsNoRollbackOfJobs(t *testing.T) {
 	run(t, shop("min: 2"), func(s site) {
 		s.expect(0, "maintenance on shop")

@@ -82,8 +82,10 @@ func UnsettledSecrets(st *inventory.State, p *inventory.Pool, since time.Time) (
 		}
 
 		changed := withdrawn.ChangedSecrets(previous.Template.Container, g.Template.Container)
-		if g.Trigger == inventory.TriggerUndo { // RevertedSecrets lacks those whose rollout had completed
-			undone = append(undone, slices.DeleteFunc(slices.Clone(changed), func(name string) bool { return slices.Contains(set, name) })...)
+		for _, name := range changed {
+			if isUndoneBy(g, name) && !slices.Contains(set, name) {
+				undone = append(undone, name)
+			}
 		}
 		set = lists.Set(set, changed)
 	}
@@ -96,4 +98,13 @@ func UnsettledSecrets(st *inventory.State, p *inventory.Pool, since time.Time) (
 		unfinished = wereSet(withdrawn.ChangedSecrets(stable.Template.Container, p.Template.Container))
 	}
 	return unfinished, wereSet(lists.Set(p.RevertedSecrets, undone))
+}
+
+// isUndoneBy reports whether a generation's change of a secret is a rollback that Pool.RevertedSecrets may lack. That has only the
+// unfinished rotations, and so neither a completed one nor a new secret.
+func isUndoneBy(g *inventory.Generation, secret string) bool {
+	if g.Trigger == inventory.TriggerRevert {
+		return g.Template.Container == nil || g.Template.Container.Secrets[secret] == ""
+	}
+	return g.Trigger == inventory.TriggerUndo
 }
