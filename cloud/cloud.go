@@ -23,6 +23,8 @@ var (
 	// ErrAmbiguous means that the call may have taken effect or not: it timed out, its
 	// connection broke, or the cloud answered with a fault of its own.
 	ErrAmbiguous = errors.New("outcome unknown")
+	// ErrLagging is an ErrAmbiguous for a response that does not show a recent change yet, as is usual for a while.
+	ErrLagging = fmt.Errorf("%w", ErrAmbiguous)
 	// ErrThrottled means that the call was refused because of the account's request
 	// limit: nothing was done. The error is a *ThrottledError.
 	ErrThrottled = errors.New("rate limit reached")
@@ -60,6 +62,15 @@ func IsRefused(err error, status int) bool {
 	refused, ok := errors.AsType[*RefusedError](err)
 	return ok && refused.Status == status
 }
+
+// IsFailure reports whether an error is one of the API itself: a server error, a proxy's page, or no response.
+func IsFailure(err error) bool {
+	_, isBusy := errors.AsType[*BusyError](err)
+	return errors.Is(err, ErrAmbiguous) && !isBusy && !errors.Is(err, ErrLagging)
+}
+
+// StatusPageFix says what to do while the API fails.
+const StatusPageFix = "see DigitalOcean's status page, https://status.digitalocean.com"
 
 // DropletLimitFix says what to do when the account has reached its droplet limit.
 const DropletLimitFix = "request a higher limit at https://cloud.digitalocean.com/limits, or delete other droplets"

@@ -62,7 +62,7 @@ func (n *newResources[K]) resolve(id K, err error) error {
 	case err == nil:
 		delete(n.all, id)
 	case errors.Is(err, cloud.ErrNotFound) && time.Now().Before(n.all[id].until):
-		return fmt.Errorf("%s, which DigitalOcean may report right after a create: %w", err.Error(), cloud.ErrAmbiguous)
+		return fmt.Errorf("%s, which DigitalOcean may report right after a create: %w", err.Error(), cloud.ErrLagging)
 	}
 	return err
 }
