@@ -28,6 +28,8 @@ type Call struct {
 	// while its share is used up, and the controller plans again when it is not. Requests is how many the call sends, if more than one.
 	Share    string
 	Requests int
+	// IsReportedByPlan says that the controller keeps this call's Streak and reports it. Otherwise the Runner does, for all of its kind.
+	IsReportedByPlan bool
 
 	kind  string
 	attrs []any

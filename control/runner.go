@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -45,6 +47,7 @@ type Runner struct {
 	written    inventory.Revision // of the last own write: a state to plan from has it
 	failures   int                // of commits, in a row
 	conditions conditions
+	streaks    streaks
 	shares     *Shares          // nil without a budget
 	planned    *inventory.State // of the last plan; nil before the first
 	isUnused   bool             // the last plan has reported on a state that has nothing for the controller
@@ -67,7 +70,7 @@ func NewRunner(o Options, c Controller, term Committer, began inventory.Revision
 	return &Runner{
 		options: o, controller: c, term: term, runtime: runtime, publish: func(Report, []inventory.Condition) {},
 		isVoid: func(*inventory.State) bool { return false },
-		began:  now, written: began, outliving: context.Background(), shares: shares,
+		began:  now, written: began, outliving: context.Background(), shares: shares, streaks: streaks{},
 		conditions: newConditions(o.Mirror.State().Report, now, c.ConditionMemory),
 	}
 }
@@ -79,10 +82,12 @@ func (r *Runner) Pass(ctx context.Context) (next, earliest time.Time) {
 	if !ok {
 		return time.Time{}, time.Time{}
 	}
-	if plan.Report != nil {
-		r.report(*plan.Report)
-	}
 	next = plan.Next
+	if plan.Report != nil {
+		if again := r.report(*plan.Report); !again.IsZero() {
+			next = timing.Sooner(next, again)
+		}
+	}
 	for _, c := range plan.Calls {
 		if left, more := r.shares.Left(c.Share, r.runtime.Now()); left >= c.requests() {
 			r.start(ctx, c)
@@ -203,6 +208,7 @@ func (r *Runner) start(ctx context.Context, c Call) {
 				r.outlivingLeft--
 				r.unrecorded = true
 			}
+			r.streaks.record(c, err, sent, r.runtime.Now())
 			c.end(sent, r.runtime.Now(), cloud.ErrorInClock(err, r.runtime.At))
 		}
 	})
@@ -252,11 +258,14 @@ func (r *Runner) finish(ctx context.Context, finished <-chan func()) {
 	}
 }
 
-// report makes an event of each condition that is new, and publishes all.
-func (r *Runner) report(report Report) {
-	standing, fresh := r.conditions.update(report.Conditions, r.runtime.Now(), r.runtime.Wall())
+// report adds the calls that keep failing to a plan's report. It makes an event of each condition that is new, and publishes all.
+// It returns when to report again, or zero.
+func (r *Runner) report(report Report) time.Time {
+	failing, again := r.streaks.conditions(r.runtime.Now())
+	standing, fresh := r.conditions.update(slices.Concat(report.Conditions, failing), r.runtime.Now(), r.runtime.Wall())
 	r.record(fresh...)
 	r.publish(report, standing)
+	return again
 }
 
 func (r *Runner) record(events ...inventory.Event) {

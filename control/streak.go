@@ -3,9 +3,11 @@ package control
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/inventory"
 )
 
 // Streak is the consecutive failures of one kind of call. A single unknown outcome is normal, but a repeated one is a known failure. The
@@ -16,10 +18,10 @@ type Streak struct {
 	Ended    time.Time // when that call ended
 }
 
-// Record adds the outcome of a call that was sent. Concurrent calls count as one attempt. Any definite response ends the streak, except
+// Record adds the outcome of a call. Concurrent calls count as one attempt. Any definite response ends the streak, except
 // the rate limit, which says nothing about the call.
 func (s *Streak) Record(err error, sent, ended time.Time) {
-	if errors.Is(err, cloud.ErrThrottled) {
+	if errors.Is(err, cloud.ErrThrottled) || errors.Is(err, ErrNotSent) {
 		return
 	}
 	if !cloud.IsFailure(err) {
@@ -51,4 +53,17 @@ func (s Streak) Err() error {
 		return s.Last
 	}
 	return fmt.Errorf("%d attempts failed, most recently: %w", s.Failures, s.Last)
+}
+
+// CallParameter is the parameter of a Streak's condition that has the kind of call.
+const CallParameter = "call"
+
+// Condition describes a lasting streak of a kind of call, such as "create droplets".
+func (s Streak) Condition(kind string) inventory.Condition {
+	return inventory.Condition{
+		Key: string(inventory.EventCloudUnavailable) + " " + kind, Type: inventory.EventCloudUnavailable,
+		Message:    "calls to DigitalOcean keep failing, and are retried: " + strings.TrimSuffix(s.Err().Error(), "."),
+		Fix:        cloud.StatusPageFix,
+		Parameters: map[string]string{CallParameter: kind},
+	}
 }

@@ -63,6 +63,7 @@ func (c *controller) create(g Group, x Create) control.Call {
 	call := control.NewCallFor("create droplets", x, begin, c.sendCreate, c.facts.EndCreate, "pool", x.Pool, "names", x.Names)
 	call.Asked, call.Timeout, call.OutlivesTerm = x.Asked, c.Settings.CreateTimeout, true
 	call.Cause = createCause(g.Writes, x)
+	call.IsReportedByPlan = true
 	return call
 }
 

@@ -111,79 +111,46 @@ func TestLimitsHoldCreates(t *testing.T) {
 	}
 }
 
-// TestCreatesWithoutOutcomeCount plans for a droplet whose create call had no known outcome, and
-// which DigitalOcean does not have: it may have been created, and be gone again.
-func TestCreatesWithoutOutcomeCount(t *testing.T) {
-	for _, test := range []struct {
-		name        string
-		limit       int
-		phase       inventory.Phase
-		put, asked  time.Duration // how long ago
-		asks, usage int
-		on          []inventory.Count // the pool's record afterwards, if it is written
-	}{
-		{"requested again, it counts twice", 2, inventory.Requested, 5 * time.Minute, 5 * time.Minute, 1, 2,
-			[]inventory.Count{{Time: noon.Add(-5 * time.Minute), N: 2}}},
-		{"no room for a second one", 1, inventory.Requested, 5 * time.Minute, 5 * time.Minute, 0, 1, nil},
-		{"long on record, requested lately", 2, inventory.Requested, 3 * time.Hour, 5 * time.Minute, 1, 2,
-			[]inventory.Count{{Time: noon.Add(-5 * time.Minute), N: 1}}},
-		{"long on record, no room for a second one", 1, inventory.Requested, 3 * time.Hour, 5 * time.Minute, 0, 1, nil},
-		{"the call was long ago", 1, inventory.Requested, 3 * time.Hour, 2 * time.Hour, 1, 1, nil},
-		{"leaving, long on record and requested lately", 2, inventory.Deleting, 3 * time.Hour, 5 * time.Minute, 0, 1,
-			[]inventory.Count{{Time: noon.Add(-5 * time.Minute), N: 1}}},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			s := newScene(test.phase)
-			s.limit(inventory.Limits{CreatesHourly: new(test.limit)})
-			for d := range s.State.Droplets.Values() {
-				d.Created, d.Active = noon.Add(-5*time.Hour), noon.Add(-5*time.Hour)
-			}
-			s.unmade(noon.Add(-test.asked))
-			s.d.Created = noon.Add(-test.put)
-			if test.phase == inventory.Deleting {
-				s.pool.Desired--
-			}
-			if test.put < time.Hour {
-				s.pool.Creates = []inventory.Count{{Time: s.d.Created, N: 1}}
-			}
+// TestFailedCreateCountsOnce plans for a droplet whose create call had no known outcome, and which a list has since shown not to exist.
+func TestFailedCreateCountsOnce(t *testing.T) {
+	for name, age := range map[string]time.Duration{"requested lately": 5 * time.Minute, "requested long ago": 3 * time.Hour} {
+		t.Run(name, func(t *testing.T) {
+			s := newFailedCreateScene(age)
 			d := Plan(s.Input)
-			if asks(d) != test.asks || d.Usage.Creates != test.usage {
-				t.Errorf("asks for %d with %d creates in use, want %d with %d: %s", asks(d), d.Usage.Creates, test.asks, test.usage, story(d))
+			if got := asks(d); got != 1 {
+				t.Errorf("got %d creates, want 1: %s", got, story(d))
 			}
-			var on []inventory.Count
-			for _, g := range d.Groups {
-				for _, w := range g.Writes {
-					if w.Pool != nil {
-						on = w.Pool.Creates
-					}
-				}
-			}
-			if !slices.Equal(on, test.on) {
-				t.Errorf("creates on record: %v, want %v", on, test.on)
-			}
-			waits := noteOf(d, "limit.creates_hourly web") != ""
-			if s.Now = noon.Add(57 * time.Minute); waits != (test.limit == 1 && test.asks == 0) || waits && asks(Plan(s.Input)) != 1 {
-				t.Errorf("an hour after the first call: %s", story(Plan(s.Input)))
+			if got := d.Usage.Creates; got != 1 {
+				t.Errorf("got %d creates in use, want 1", got)
 			}
 		})
 	}
 }
 
-// TestSurplusWithoutOutcomeCounts scales in a droplet whose create had no known outcome: its
-// record is deleted only once the pool's has that create.
-func TestSurplusWithoutOutcomeCounts(t *testing.T) {
+// newFailedCreateScene allows one create an hour, which a droplet of some age has failed to use.
+func newFailedCreateScene(age time.Duration) *scene {
 	s := newScene(inventory.Requested)
-	s.limit(inventory.Limits{CreatesHourly: new(2)})
+	s.limit(inventory.Limits{CreatesHourly: new(1)})
+	for d := range s.State.Droplets.Values() {
+		d.Created = noon.Add(-5 * time.Hour)
+		d.Active = d.Created
+	}
 	s.unmade(noon.Add(-5 * time.Minute))
-	s.d.Created = noon.Add(-3 * time.Hour)
-	s.pool.Desired, s.pool.ScaleInAllowance = 2, 1
+	s.d.Created = noon.Add(-age)
+	s.pool.Creates = []inventory.Count{{Time: s.d.Created, N: 1}}
+	return s
+}
+
+func TestScalingInAFailedCreateReturnsItsCount(t *testing.T) {
+	s := newFailedCreateScene(5 * time.Minute)
+	s.pool.Desired = 2
+	s.pool.ScaleInAllowance = 1
 	d := Plan(s.Input)
 	if len(d.Groups) != 1 || !strings.Contains(story(d), "forget web-1") {
-		t.Fatalf("its record is not deleted in one transaction: %s", story(d))
+		t.Fatalf("got %s, want the record deleted in one transaction", story(d))
 	}
-	want := []inventory.Count{{Time: noon.Add(-5 * time.Minute), N: 1}}
-	if w := d.Groups[0].Writes[0]; w.Pool == nil || !slices.Equal(w.Pool.Creates, want) {
-		t.Errorf("the pool's record does not count its create: %s", story(d))
+	if got := d.Groups[0].Writes[0].Pool; got == nil || len(got.Creates) > 0 {
+		t.Errorf("got the pool %+v, want one without creates", got)
 	}
 }
 

@@ -165,7 +165,7 @@ func isNameTaken(view *observe.View, name string) bool {
 // requestCreates plans the create calls for queued droplets and records their intent.
 func (gr *grower) requestCreates() {
 	p := gr.pool
-	waiting := queuedDroplets(p.Pool)
+	waiting := slices.DeleteFunc(queuedDroplets(p.Pool), gr.awaitRetry)
 	if len(waiting) == 0 {
 		return
 	}
@@ -179,7 +179,6 @@ func (gr *grower) requestCreates() {
 	}
 
 	freeCalls, size := createPace(p.Pool, waiting)
-	waiting = gr.limitRepeatedCreates(waiting)
 	room := gr.demand.dropletHeadroom(p.Pool, gr.usage, p.Count())
 	gr.addBlocked(len(waiting)-room.n, room)
 
@@ -230,7 +229,6 @@ func (gr *grower) addCreateCalls(waiting []*draft.Droplet, size int) {
 		c.Generation = batch[0].Generation
 		c.TemplateHash = batch[0].TemplateHash
 		for _, m := range batch {
-			countPreviousCreate(p, gr.usage, m)
 			p.MarkCreating(m)
 			gr.usage.addDroplet(gr.view, m.Droplet)
 			c.Names = append(c.Names, m.Name)

@@ -1,7 +1,7 @@
 package capacity
 
 import (
-	"math"
+	"cmp"
 	"slices"
 	"time"
 
@@ -31,8 +31,6 @@ func countLateCreate(view *observe.View, usage *Usage, m *draft.Droplet) {
 		return
 	}
 	switch {
-	case mayHaveBeenCreated(view, m):
-		usage.addCreates(1, previousCreateExpiry(m))
 	case m.ID == 0 && m.State() != observe.Gone:
 		usage.addCreates(1, view.Now.Add(time.Hour))
 	case m.Active.IsZero() && !m.Phase.Leaving():
@@ -46,79 +44,33 @@ func countLateCreate(view *observe.View, usage *Usage, m *draft.Droplet) {
 	}
 }
 
-// mayHaveBeenCreated reports whether an ambiguous call of the last hour may have created a droplet that disappeared before any list
-// showed it.
-func mayHaveBeenCreated(view *observe.View, m *draft.Droplet) bool {
-	return m.ID == 0 && m.State() == observe.Queued && view.Now.Before(previousCreateExpiry(m))
-}
-
-// previousCreateExpiry returns when the last call for a droplet without an ID stops counting.
-func previousCreateExpiry(m *draft.Droplet) time.Time {
-	return m.Asked.Truncate(time.Minute).Add(observe.CreateWindow)
-}
-
-// limitRepeatedCreates drops the retries of ambiguous creates that exceed limits.creates_hourly, since each may be a second create.
-func (gr *grower) limitRepeatedCreates(waiting []*draft.Droplet) []*draft.Droplet {
-	if valueOf(gr.view.Limits().CreatesHourly) <= 0 {
-		return waiting
-	}
-	room := headroom{n: math.MaxInt}
-	limitCreates(gr.view, gr.usage, &room)
-	left, writes, held := room.n, draft.MaxWrites-gr.pool.TransactionSize(), 0
-	waiting = slices.DeleteFunc(waiting, func(m *draft.Droplet) bool {
-		switch {
-		case !mayHaveBeenCreated(gr.view, m):
-			return false
-		case left <= 0:
-			held++
-			gr.notes.WakeAt(previousCreateExpiry(m))
-			return true
-		case writes <= 0: // the next transaction has room
-			return true
-		}
-		left--
-		writes--
-		gr.pool.WriteWithPool(m)
-		return false
-	})
-	gr.addBlocked(held, room)
-	return waiting
-}
-
-// countPreviousCreate counts the ambiguous call that a retry supersedes.
-func countPreviousCreate(p *draft.Proposal, usage *Usage, m *draft.Droplet) {
-	if valueOf(p.View.Limits().CreatesHourly) <= 0 || !mayHaveBeenCreated(p.View, m) {
+// CorrectCreateCount corrects Pool.Creates for a record that is deleted. It returns the count of a droplet that was never created, and
+// keeps a late create counted, by moving its entry to the time of creation.
+func CorrectCreateCount(p *draft.Proposal, m *draft.Droplet) {
+	isLimited := valueOf(p.View.Limits().CreatesHourly) > 0
+	if !isLimited || p.IsQuarantined() || !m.IsDropped() || m.Adopted {
 		return
 	}
-	pool := p.EditPool()
-	pool.Creates = addCreate(pool.Creates, m.Asked, p.View.Now)
-	usage.addCreates(1, previousCreateExpiry(m))
-}
 
-// PreserveCreateCount keeps a late create counted when its record is deleted, by moving its entry in Pool.Creates to the time of
-// creation.
-func PreserveCreateCount(p *draft.Proposal, m *draft.Droplet) {
-	if valueOf(p.View.Limits().CreatesHourly) <= 0 || p.IsQuarantined() || !m.IsDropped() || m.Adopted || m.ID == 0 && m.Asked.IsZero() {
-		return
-	}
-	made := m.Active
-	switch {
-	case m.ID == 0: // it may have been created
-		made = m.Asked.Add(p.View.Settings.CreateTimeout)
-	case made.IsZero():
-		made = p.View.Now
-	}
+	now := p.View.Now
 	put := m.Created.Truncate(time.Minute)
-	if made.Before(put.Add(2*time.Minute)) || !p.View.Now.Before(made.Add(time.Hour)) {
+	made := cmp.Or(m.Active, now)
+	hasFailed := m.ID == 0 && !m.Asked.IsZero()
+	isLate := m.ID != 0 && !made.Before(put.Add(2*time.Minute)) && now.Before(made.Add(time.Hour))
+	if !hasFailed && !isLate {
 		return
 	}
 	if !m.IsWithPool() && p.TransactionSize() >= draft.MaxWrites { // the transaction is full
 		p.Postpone(m)
 		return
 	}
+
 	p.WriteWithPool(m)
 	pool := p.EditPool()
-	pool.Creates = addCreate(removeCreate(pool.Creates, put), made, p.View.Now)
+	pool.Creates = removeCreate(pool.Creates, put)
+	if isLate {
+		pool.Creates = addCreate(pool.Creates, made, now)
+	}
 }
 
 // removeCreate subtracts one from the entry of a minute, if there is one.

@@ -25,6 +25,7 @@ func (demand Demand) Grow(pool *draft.Pool, removals Removals, usage *Usage, que
 	gr.addMissing()
 	clearScaleInAllowance(p)
 	gr.requestCreates()
+	gr.reportFailingCreates()
 	assignServerIDs(p)
 	if claim := gr.claimKept(); claim.n > 0 {
 		return Limit{claim: claim}, p

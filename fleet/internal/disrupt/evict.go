@@ -53,7 +53,7 @@ func remove(p *draft.Proposal, c draft.Candidate) {
 		cause = nil
 	}
 	p.Edit(c.Droplet).Cause = cause
-	capacity.PreserveCreateCount(p, c.Droplet)
+	capacity.CorrectCreateCount(p, c.Droplet)
 }
 
 // hasJustRestored reports whether this plan returns a draining droplet to service for the rollout.

@@ -265,7 +265,7 @@ func recordTokenError(p *draft.Proposal) {
 			leaving = true
 		}
 	}
-	waits := there < pool.Desired || leaving
+	waits := there < pool.Desired || leaving || release.IsInProgress(p.Rollout())
 	stuck := rejected != "" && waits
 	switch {
 	case pool.Failures > 0 || !pool.Stopped.IsZero():

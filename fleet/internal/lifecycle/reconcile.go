@@ -98,6 +98,6 @@ func (pr *poolReconciler) updatePool() {
 	pruneRemovals(p)
 	applyKnownOrdinals(p)
 	for _, m := range p.Droplets() {
-		capacity.PreserveCreateCount(p, m)
+		capacity.CorrectCreateCount(p, m)
 	}
 }

@@ -50,6 +50,9 @@ func (f *Facts) EndCreate(c Create, a control.Answer[[]cloud.Droplet]) {
 	f.addCreateCalls(c.Pool, -1)
 	for _, name := range c.Names {
 		delete(f.creates, name)
+		streak := f.failedCreates[name]
+		streak.Record(a.Err, a.Sent, a.Ended)
+		f.failedCreates[name] = streak
 	}
 	var rejected *cloud.RefusedError
 	var throttled *cloud.ThrottledError
@@ -88,4 +91,10 @@ func (v *View) CreateCalls(pool string) int { return v.facts.pools[pool].createC
 func (v *View) IsCreating(d *inventory.Droplet) bool {
 	c, ok := v.facts.creates[d.Name]
 	return ok && c.result == nil
+}
+
+// FailedCreates returns this term's consecutive create calls for a droplet whose outcome was unknown. Each droplet has its own, so that
+// an outage of one region delays no other.
+func (v *View) FailedCreates(d *inventory.Droplet) control.Streak {
+	return v.facts.failedCreates[d.Name]
 }

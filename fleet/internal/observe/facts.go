@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -32,6 +33,8 @@ type Facts struct {
 	pools    map[string]poolFacts
 	nodes    map[string]nodeFacts
 	ordinals map[string]int64 // highest next ordinal seen, by hostname prefix
+
+	failedCreates map[string]control.Streak // by name, until the record has an ID
 
 	recorded inventory.Droplets            // the last state's records, without those that this leader deletes
 	vanished map[string]*inventory.Droplet // may exist, but have lost their record or list entry
@@ -77,6 +80,8 @@ func NewFacts(now time.Time) *Facts {
 		nodes:    map[string]nodeFacts{},
 		ordinals: map[string]int64{},
 		vanished: map[string]*inventory.Droplet{},
+
+		failedCreates: map[string]control.Streak{},
 	}
 }
 
@@ -119,6 +124,7 @@ func (f *Facts) EndVerify(id string) {
 // ResetBackoff allows failed calls to be retried immediately. The cloud's rate limit and the stored backoff of creates still apply.
 func (f *Facts) ResetBackoff() {
 	f.api.List.Failures, f.api.BatchFailure = 0, BatchFailure{}
+	clear(f.failedCreates)
 	for _, c := range f.droplets {
 		c.deletion.Attempts, c.tagging.Attempts = 0, 0
 		if c.lookup.Failures > 0 {
@@ -139,6 +145,10 @@ func (f *Facts) Prune(s *inventory.State) {
 	maps.DeleteFunc(f.creates, func(name string, c createCall) bool {
 		d := s.Droplets.Get(name)
 		return c.result != nil && (d == nil || d.ID != 0 || !d.Asked.Equal(c.result.Asked))
+	})
+	maps.DeleteFunc(f.failedCreates, func(name string, _ control.Streak) bool {
+		d := s.Droplets.Get(name)
+		return d == nil || d.ID != 0
 	})
 	f.pruneBatches(s)
 	if len(f.droplets) == 0 {

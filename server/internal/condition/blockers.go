@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud"
+	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/eligibility"
 	"github.com/doproxy/doproxy/internal/model/launchedetcd"
@@ -133,8 +134,14 @@ func ReportedFor(st *inventory.State, pool string) []inventory.Condition {
 
 // isStale reports whether the inventory has overtaken a condition of the leader's report.
 func isStale(st *inventory.State, c inventory.Condition) bool {
+	if isOfOneCall(c) {
+		return st.Report.CloudError != "" // cloudFailure speaks for all calls
+	}
 	return isStaleStall(st, c) || isStaleRelease(st, c) || eligibility.IsStaleDiagnosis(st, c)
 }
+
+// isOfOneCall reports whether c says that one kind of call to DigitalOcean keeps failing.
+func isOfOneCall(c inventory.Condition) bool { return c.Parameters[control.CallParameter] != "" }
 
 // isStaleStall reports whether c is the stall of a rollout that has since ended or progressed.
 func isStaleStall(st *inventory.State, c inventory.Condition) bool {
@@ -189,8 +196,6 @@ func CloudBlockers(st *inventory.State) []inventory.Condition {
 	return append(all, cloudFailure(st)...)
 }
 
-const cloudStatusPage = "DigitalOcean's status page, https://status.digitalocean.com"
-
 // serverErrorStatus finds a 5xx status in Report.CloudError, which is stored only as text. It selects nothing but the wording.
 var serverErrorStatus = regexp.MustCompile(`\bstatus (5\d\d)\b`)
 
@@ -203,11 +208,11 @@ func cloudFailure(st *inventory.State) []inventory.Condition {
 	c := inventory.Condition{
 		Key: string(inventory.EventCloudUnavailable), Type: inventory.EventCloudUnavailable,
 		Message: "the leader cannot list resources at DigitalOcean: " + st.Report.CloudError + ". Scaling, healing and failover may wait",
-		Fix:     "check the leader's connection to DigitalOcean, and " + cloudStatusPage,
+		Fix:     "check the leader's connection to DigitalOcean, and " + cloud.StatusPageFix,
 	}
 	if status := serverErrorStatus.FindStringSubmatch(st.Report.CloudError); status != nil {
 		c.Message = "DigitalOcean's API returns " + status[1] + ". Scaling, healing and failover wait"
-		c.Fix = "see " + cloudStatusPage
+		c.Fix = cloud.StatusPageFix
 	}
 	return []inventory.Condition{c}
 }

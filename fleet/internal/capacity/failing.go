@@ -1,0 +1,32 @@
+package capacity
+
+import (
+	"github.com/doproxy/doproxy/control"
+	"github.com/doproxy/doproxy/fleet/internal/draft"
+	"github.com/doproxy/doproxy/inventory"
+)
+
+// awaitRetry schedules a plan for the end of a droplet's backoff after failed create calls. It returns false if it has none.
+func (gr *grower) awaitRetry(m *draft.Droplet) bool {
+	settings := gr.view.Settings
+	return gr.notes.WaitUntil(gr.view.FailedCreates(m.Droplet).RetryAt(settings.RetryMin, settings.RetryMax))
+}
+
+// reportFailingCreates raises a condition while the pool waits for a droplet whose create calls keep failing.
+func (gr *grower) reportFailingCreates() {
+	var longest control.Streak
+	for _, m := range gr.pool.Droplets() {
+		isAwaited := m.Phase == inventory.Requested && m.IsStaying()
+		if streak := gr.view.FailedCreates(m.Droplet); isAwaited && streak.Failures > longest.Failures {
+			longest = streak
+		}
+	}
+	if !longest.IsLasting() {
+		return
+	}
+
+	c := longest.Condition("create droplets")
+	c.Pool = gr.pool.Name()
+	c.Key += " " + c.Pool
+	gr.notes.Conditions = append(gr.notes.Conditions, c)
+}
