@@ -9,12 +9,11 @@ import (
 	"testing"
 )
 
-func TestInstallPackagesDespiteBrokenRepository(t *testing.T) {
+// checkInstallation runs install-packages with an apt-get, which must write the arguments of its installation to the file "installed".
+func checkInstallation(t *testing.T, apt string) {
+	t.Helper()
 	bin := t.TempDir()
-	for name, script := range map[string]string{
-		"apt-get":    `case "$*" in *update) echo 'E: The repository is not signed.'; exit 100 ;; *) echo "$@" >"${0%/*}/installed" ;; esac`,
-		"cloud-init": "true", "dpkg": "true", "sleep": "true",
-	} {
+	for name, script := range map[string]string{"apt-get": apt, "cloud-init": "true", "dpkg": "true", "sleep": "true"} {
 		if err := os.WriteFile(filepath.Join(bin, name), []byte("#!/bin/sh\n"+script+"\n"), 0o700); err != nil {
 			t.Fatal(err)
 		}
@@ -27,6 +26,19 @@ func TestInstallPackagesDespiteBrokenRepository(t *testing.T) {
 	if got := read(t, filepath.Join(bin, "installed")); !strings.HasSuffix(got, " haproxy\n") {
 		t.Errorf("apt-get got %q, want an installation of haproxy", got)
 	}
+}
+
+func TestInstallPackagesDespiteBrokenRepository(t *testing.T) {
+	checkInstallation(t, `case "$*" in *update) echo 'E: The repository is not signed.'; exit 100 ;; *) echo "$@" >"${0%/*}/installed" ;; esac`)
+}
+
+// apt repairs dependencies only if it is given no package to install.
+func TestInstallPackagesAfterInterruptedUpgrade(t *testing.T) {
+	checkInstallation(t, `case "$*" in
+		*update) ;;
+		*--fix-broken*install) touch "${0%/*}/repaired" ;;
+		*) [ -e "${0%/*}/repaired" ] || { echo 'E: Unmet dependencies.'; exit 100; }; echo "$@" >"${0%/*}/installed" ;;
+	esac`)
 }
 
 func TestNeedrestartLeavesServicesAlone(t *testing.T) {

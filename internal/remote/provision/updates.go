@@ -26,7 +26,7 @@ var (
 // ErrRebooting means that the caller must connect again, and repeat Install.
 var ErrRebooting = errors.New("it is rebooting to complete its security updates")
 
-// cleanupTime is how long the script may take after apt has run out of time.
+// cleanupTime is how long the script may take beyond its limit, to stop a download or to wait for an earlier run.
 const cleanupTime = time.Minute
 
 // InstallUpdates installs the updates, once for each machine. Their failure is only a warning, which the machine's agent repeats.
