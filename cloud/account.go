@@ -47,6 +47,14 @@ type Catalog interface {
 	VPCs(ctx context.Context) ([]VPC, error)
 }
 
+// Standing is what the cloud says about the account itself. It is zero if nothing is wrong, or if the token may not read it.
+type Standing struct {
+	IsLocked     bool
+	IsUnverified bool   // its email address
+	HasWarning   bool   // it still works, and may only have reached its droplet limit
+	Message      string // the cloud's words, if any
+}
+
 // Reservations creates and releases reserved IPs.
 type Reservations interface {
 	ReservedIPs(ctx context.Context) ([]ReservedIP, error)

@@ -71,6 +71,27 @@ func (a *Account) ReservedIPLimit(ctx context.Context) (int, error) {
 	return account.FloatingIPLimit, nil
 }
 
+// Standing returns the account's status. A member that the response omits counts as good.
+func (a *Account) Standing(ctx context.Context) (cloud.Standing, error) {
+	answer, err := a.c.do(ctx, http.MethodGet, "v2/account", nil)
+	err = translate(err, false, "getting the account's status")
+	if IsRefused(err, http.StatusForbidden) {
+		return cloud.Standing{}, nil
+	}
+	if err != nil {
+		return cloud.Standing{}, err
+	}
+
+	account := godo.Account{EmailVerified: true}
+	if err := decode(answer["account"], &account); err != nil {
+		return cloud.Standing{}, translate(err, false, "getting the account's status")
+	}
+	return cloud.Standing{
+		IsLocked: account.Status == "locked", IsUnverified: !account.EmailVerified, HasWarning: account.Status == "warning",
+		Message: account.StatusMessage,
+	}, nil
+}
+
 // limits returns nil without an error if the token may not read them.
 func (a *Account) limits(ctx context.Context) (*godo.Account, error) {
 	account, _, err := a.c.api.Account.Get(ctx)

@@ -116,7 +116,7 @@ func (l *launcher) join(ctx context.Context, r, member *provision.Remote) error 
 
 // setUp runs `doproxy setup` on a machine that needs no join token, with a secret that nobody but it reads.
 func (l *launcher) setUp(ctx context.Context, r *provision.Remote, secret, args string) error {
-	if err := r.Setup(ctx, foundFlags+args, secret, l.progressOf(r.Name)); err != nil {
+	if err := r.Setup(ctx, foundFlags+setupFlagsFor(secret)+args, secret, l.progressOf(r.Name)); err != nil {
 		return err
 	}
 	return l.folder.changeMachine(r.Name, func(m *machineRecord) { m.IsReady = true })

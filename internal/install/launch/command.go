@@ -16,6 +16,7 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/command"
 	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/remote/provision"
+	"github.com/doproxy/doproxy/inventory/secret"
 )
 
 const (
@@ -35,7 +36,7 @@ type request struct {
 	tokenFile, program, project    string
 	isDryRun, isUndo, isAgreed     bool
 	isDefaultFile                  bool // file was not named
-	deletesPools                   bool
+	deletesPools, allowsOAuth      bool
 }
 
 // Command is `doproxy launch`.
@@ -87,6 +88,7 @@ automatically, but replaces a lost load balancer only when you run this command 
 	f.StringSliceVar(&q.sshKeys, "ssh-key", nil, "ID or fingerprint of an SSH `KEY` that is in the account and in your ssh-agent (default: "+
 		"generate one for the cluster); repeatable")
 	f.StringVar(&q.tokenFile, "token-file", "", "`FILE` with the DigitalOcean token (default $"+tokenName+")")
+	f.BoolVar(&q.allowsOAuth, secret.AllowOAuthFlag, false, secret.AllowOAuthUsage)
 	f.StringVar(&q.program, "program", "", "`FILE` with the doproxy binary for new load balancers (default: the cluster's, or this one)")
 	f.StringVar(&q.backup, "backup", "", "backup `FILE` or bucket URL to restore if all load balancers are deleted or powered off")
 	f.StringVar(&q.recoveryKey, "recovery-key", "", "`FILE` with the key of the backups in the bucket")

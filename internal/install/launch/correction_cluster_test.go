@@ -43,6 +43,7 @@ func (s *stepText) Set(place, state string) {
 func (s *stepText) Done(place, state string)             { s.Set(place, state) }
 func (s *stepText) Failed(place, state string)           { s.Set(place, state) }
 func (s *stepText) ShowLog(heading string, log []string) { fmt.Fprintln(s, heading, log) }
+func (s *stepText) ShowNotice(text string)               { fmt.Fprintln(s, text) }
 func (s *stepText) Close()                               {}
 
 // runFirstLaunch creates the pools of a file as `doproxy setup` does. The image shop:v1 has a behaviour.

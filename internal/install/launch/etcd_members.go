@@ -228,6 +228,6 @@ func (in *invocation) awaitQuorum(ctx context.Context, h etcdhost.Host) error {
 }
 
 // insist retries after any error. etcd rejects changes during an election, and until all members have been connected for five seconds.
-func (t timing) insist(ctx context.Context, call func() error) error {
-	return t.retry(ctx, func(error) bool { return true }, call)
+func (in *invocation) insist(ctx context.Context, call func() error) error {
+	return in.retry(ctx, func(error) bool { return true }, call)
 }

@@ -3,6 +3,8 @@ package launch
 import (
 	"context"
 	"errors"
+	"net/http"
+	"regexp"
 
 	"github.com/doproxy/doproxy/client"
 	"github.com/doproxy/doproxy/cloud"
@@ -49,12 +51,13 @@ func failure(err error) *cli.Failure {
 	refusal, isRefused := errors.AsType[*cloud.RefusedError](err)
 	switch {
 	case errors.Is(err, context.Canceled):
-		f.Err, f.Exit = errors.New("interrupted"), cli.ExitInterrupted
+		f.Err = describeInterrupt(err)
+		f.Exit = cli.ExitInterrupted
 	case errors.Is(err, errUnknownHost):
 		f.Fix = append(f.Fix, "run launch on the machine that created the cluster, or copy ~/.config/doproxy/clusters from it")
 	case isRefused && refusal.Field == inventory.TokenField:
 		f.Exit = cli.ExitDenied
-		f.Fix = append(f.Fix, "use a token with the scopes in `doproxy help docs/configuration.md#token-scopes`")
+		f.Fix = append(f.Fix, deniedFixes(refusal)...)
 	case isRefused:
 		f.Exit = cli.ExitRefused
 	case errors.Is(err, cloud.ErrThrottled), errors.Is(err, cloud.ErrAmbiguous):
@@ -62,4 +65,26 @@ func failure(err error) *cli.Failure {
 		f.Fix = append(f.Fix, "check this machine's connection and https://status.digitalocean.com, and retry")
 	}
 	return f
+}
+
+// describeInterrupt returns the error to show for an interrupt, which is more than a word only if a call kept failing.
+func describeInterrupt(err error) error {
+	if interrupt, ok := errors.AsType[interruptedError](err); ok {
+		return errors.New(interrupt.Error())
+	}
+	return errors.New("interrupted")
+}
+
+var aboutBilling = regexp.MustCompile(`(?i)payment|billing|balance`)
+
+// deniedFixes returns the fixes for a denied request, the likeliest first. Status 403 can mean a missing scope or an unpaid account.
+func deniedFixes(refusal *cloud.RefusedError) []string {
+	const scopesFix = "use a token with the scopes in `doproxy help docs/configuration.md#token-scopes`"
+	if refusal.Status != http.StatusForbidden {
+		return []string{scopesFix}
+	}
+	if aboutBilling.MatchString(refusal.Message) {
+		return []string{billingFix}
+	}
+	return []string{scopesFix, "if the token has those scopes, " + billingFix}
 }

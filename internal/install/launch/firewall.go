@@ -142,7 +142,7 @@ func without(a, b []string) []string {
 func isSameNetworks(a, b []string) bool { return len(without(a, b))+len(without(b, a)) == 0 }
 
 // errRulesChanged asks for another check of a firewall whose rules were just changed.
-var errRulesChanged = fmt.Errorf("the firewall does not have the requested rules: %w", cloud.ErrAmbiguous)
+var errRulesChanged = fmt.Errorf("the firewall does not have the requested rules: %w", cloud.ErrLagging)
 
 // applyFirewall creates the firewall or changes its rules, and records whom launch's own rules admit.
 func (a *resources) applyFirewall(ctx context.Context, w *spec, p *plan) error {

@@ -12,6 +12,10 @@ import (
 
 // found has the first machine begin the cluster.
 func (l *launcher) found(ctx context.Context, r *provision.Remote) error {
+	if err := l.checkClusterToken(); err != nil { // the plan cannot know that a repair on etcd finds no agent
+		return err
+	}
+
 	var addresses []netip.Addr
 	if address := l.folder.read().ReservedIP; address.IsValid() {
 		addresses = append(addresses, address)

@@ -33,6 +33,7 @@ type progress interface {
 	Done(place, state string)
 	Failed(place, state string)
 	ShowLog(heading string, log []string)
+	ShowNotice(text string)
 	Close()
 }
 
@@ -48,6 +49,15 @@ func (in *invocation) announce(place, state string) {
 		return
 	}
 	in.steps.Set(place, state)
+}
+
+// notify prints a line that stays, unlike the state of a step.
+func (in *invocation) notify(text string) {
+	if in.steps == nil {
+		in.console.Noticef("%s", text)
+		return
+	}
+	in.steps.ShowNotice(text)
 }
 
 // machineNames returns the names of all machines on record, in order.

@@ -108,7 +108,7 @@ func (pl *planner) checkReservedIPLimit(ctx context.Context, p *plan, s *observe
 	if !p.reserve || slices.ContainsFunc(s.reserved, isHeld) { // an interrupted launch may have reserved it
 		return shortage{}, nil
 	}
-	limit, err := reread(ctx, pl.timing, pl.account.ReservedIPLimit)
+	limit, err := reread(ctx, pl.invocation, pl.account.ReservedIPLimit)
 	used := len(s.reserved)
 	if limit == 0 || used < limit {
 		return shortage{}, err

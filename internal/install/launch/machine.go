@@ -17,21 +17,30 @@ import (
 const bootTime = 10 * time.Minute
 
 // createMachine creates a droplet, once: if the answer is lost, now or in an earlier run, it looks for the droplet before it asks again.
+// That search is the backoff. After the last attempt the request stays recorded, so the next run begins with the search.
 func (a *resources) createMachine(ctx context.Context, name string, t inventory.Template) (cloud.Droplet, error) {
-	for {
+	tries := attempts{in: a.invocation}
+	for attempt := 1; ; attempt++ {
 		if known := a.folder.machine(name); !known.Requested.IsZero() && known.Droplet == 0 {
 			a.steps.Set(name, "checking whether an unconfirmed create request succeeded")
 			d, err := a.findMachine(ctx, name, known.Requested.Add(a.settle))
 			if err != nil || d.ID != 0 {
-				return d, err
+				return d, tries.explainInterrupt(err)
 			}
 		}
+
+		sent := time.Now()
 		d, err := a.requestMachine(ctx, name, t)
 		if !isAmbiguous(err) {
-			return d, err
+			return d, tries.explainInterrupt(err)
 		}
 		if ctx.Err() != nil {
-			return d, ctx.Err()
+			return d, tries.explainInterrupt(ctx.Err())
+		}
+
+		tries.record(ctx, err, sent)
+		if attempt == createAttempts {
+			return d, tries.giveUp(err)
 		}
 	}
 }
@@ -98,13 +107,13 @@ func (a *resources) awaitActive(ctx context.Context, name string, id int64) erro
 		switch {
 		case errors.Is(err, cloud.ErrNotFound):
 			return errors.New("its droplet no longer exists")
-		case err != nil && !errors.Is(err, cloud.ErrAmbiguous):
+		case err != nil:
 			return err
-		case err == nil && d.Status == "active" && d.PublicIPv4.IsValid():
+		case d.Status == "active" && d.PublicIPv4.IsValid():
 			return a.folder.changeMachine(name, func(m *machineRecord) { m.Droplet, m.Address = id, d.PublicIPv4.String() })
-		case err == nil && d.Status == "off":
+		case d.Status == "off":
 			return fmt.Errorf("its droplet %d is powered off: power it on, or delete it so that launch replaces it", id)
-		case err == nil && d.Status == "active" && d.Problem != "":
+		case d.Status == "active" && d.Problem != "":
 			return errors.New(d.Problem)
 		case time.Now().After(deadline):
 			return fmt.Errorf("its droplet %d is not up after %v", id, bootTime)
@@ -126,7 +135,7 @@ func (a *resources) pollMachine(ctx context.Context, id int64, due time.Time) (c
 	if err != nil || listed.Before(due) {
 		return cloud.Droplet{}, err
 	}
-	return a.Droplet(ctx, id)
+	return reread(ctx, a.invocation, func(ctx context.Context) (cloud.Droplet, error) { return a.Droplet(ctx, id) })
 }
 
 // sharedList is the latest list of the load balancers. All machines poll through it, so that the number of requests does not grow with
@@ -135,6 +144,7 @@ type sharedList struct {
 	mu       sync.Mutex
 	began    time.Time
 	droplets []cloud.Droplet
+	err      error
 }
 
 // listMachines returns the droplets with the cluster's tag, from a list that is at most one poll interval old, and when that began.
@@ -142,75 +152,13 @@ func (a *resources) listMachines(ctx context.Context) ([]cloud.Droplet, time.Tim
 	a.list.mu.Lock()
 	defer a.list.mu.Unlock()
 	if now := time.Now(); now.Sub(a.list.began) >= a.poll {
-		all, err := a.Tagged(ctx, tagOf(a.cluster))
-		if err != nil {
-			return nil, now, err
-		}
-		a.list.began, a.list.droplets = now, all
-	}
-	return a.list.droplets, a.list.began, nil
-}
-
-// untouchedError is the rejection of the first delete request, after which all droplets are known to remain.
-type untouchedError struct{ error }
-
-func (e untouchedError) Unwrap() error { return e.error }
-
-func isUntouched(err error) bool { return errors.As(err, new(untouchedError)) }
-
-// deleteError marks the error of a delete request if no other was sent before it.
-func deleteError(err error, sent int) error {
-	if sent == 1 {
-		return untouchedError{err}
-	}
-	return err
-}
-
-// deleteDroplets deletes droplets, and waits until the list of their tag no longer has them. A delete is repeated until DigitalOcean
-// accepts it or the list lacks the droplet: one that was just created may be not found yet, or still be busy.
-func (a *resources) deleteDroplets(ctx context.Context, place, tag string, all []cloud.Droplet) error {
-	if len(all) == 0 {
-		return nil
-	}
-	accepted, left := map[int64]bool{}, slices.Clone(all)
-	sent := 0
-	for deadline := time.Now().Add(bootTime); ; {
-		unsettled := map[int64]bool{}
-		for _, d := range left {
-			if accepted[d.ID] {
-				continue
-			}
-			a.steps.Set(place, "deleting "+d.Name)
-			sent++
-			switch err := a.DeleteDroplet(ctx, d.ID); {
-			case err == nil:
-				accepted[d.ID], deadline = true, time.Now().Add(bootTime)
-			case ctx.Err() != nil:
-				return ctx.Err()
-			case isAmbiguous(err) || isPendingEvent(err):
-				unsettled[d.ID] = true
-			case !errors.Is(err, cloud.ErrNotFound):
-				a.steps.Failed(place, explain(err))
-				return deleteError(err, sent)
-			}
-		}
-		listed, err := a.Tagged(ctx, tag)
-		if err != nil && !isAmbiguous(err) {
-			return err
-		}
-		left = slices.DeleteFunc(left, func(d cloud.Droplet) bool {
-			return err == nil && !unsettled[d.ID] && !slices.ContainsFunc(listed, func(other cloud.Droplet) bool { return other.ID == d.ID })
+		a.list.began = now
+		a.list.droplets, a.list.err = reread(ctx, a.invocation, func(ctx context.Context) ([]cloud.Droplet, error) {
+			return a.Tagged(ctx, tagOf(a.cluster))
 		})
-		if len(left) == 0 {
-			a.steps.Done(place, counted(len(all), "droplet")+" deleted")
-			return nil
-		}
-		if time.Now().After(deadline) {
-			return fmt.Errorf("droplet %d still exists %v after it was deleted", left[0].ID, bootTime)
-		}
-		a.steps.Set(place, "waiting until "+left[0].Name+" is gone")
-		if err := a.pause(ctx); err != nil {
-			return err
+		if a.list.err != nil { // the machines that have waited for these attempts do not repeat them
+			a.list.began = time.Now()
 		}
 	}
+	return a.list.droplets, a.list.began, a.list.err
 }

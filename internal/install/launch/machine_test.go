@@ -21,6 +21,7 @@ func (l stepLog) Done(place, state string)             { l.t.Logf("%s: %s (done)
 func (l stepLog) ShowLog(heading string, log []string) { l.t.Logf("%s: %q", heading, log) }
 
 func (l stepLog) Failed(place, state string) { l.t.Logf("%s: %s (failed)", place, state) }
+func (l stepLog) ShowNotice(text string)     { l.t.Log(text) }
 func (stepLog) Close()                       {}
 
 // busyFirstBoot keeps cloud-init running until after the test has connected, and leaves a process behind that holds apt's locks.

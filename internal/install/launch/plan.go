@@ -60,6 +60,8 @@ type spec struct {
 	isNew    bool // the cluster did not exist when this run began
 	rebuilds bool // see plan
 	adopts   bool // a rebuild has droplets to adopt, and so keeps the uid
+
+	allowsOAuth bool // an OAuth token may become the cluster's
 }
 
 // observed is what the account has.

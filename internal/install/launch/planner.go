@@ -50,6 +50,7 @@ func (pl *planner) prepare(ctx context.Context, q *request) error {
 	w := pl.spec
 	w.name, w.nodes, w.adminFrom, w.ports = q.name, q.nodes, q.adminFrom, pl.clientPorts()
 	w.project = q.project
+	w.allowsOAuth = q.allowsOAuth
 	w.template = inventory.Template{Tags: []string{tagOf(q.name)}, IPv6: true}
 	if err := pl.chooseTemplate(q); err != nil {
 		return err
@@ -136,6 +137,9 @@ func (pl *planner) confirmPlan(ctx context.Context, q *request) (*plan, error) {
 	p, err := pl.planLaunch(ctx, q)
 	if err != nil {
 		return nil, failure(err)
+	}
+	if err := pl.checkToken(p); err != nil {
+		return nil, err
 	}
 	if err := pl.chooseProgram(p); err != nil {
 		return nil, err
@@ -229,6 +233,9 @@ func (pl *planner) planLaunch(ctx context.Context, q *request) (*plan, error) {
 	}
 	p, err := makePlan(pl.spec, &known, s)
 	if err != nil {
+		return nil, err
+	}
+	if err := pl.checkStanding(ctx, p); err != nil {
 		return nil, err
 	}
 	if err := pl.checkProjects(ctx); err != nil {

@@ -11,8 +11,8 @@ import (
 )
 
 // reread retries a read while it gets a server error or no response.
-func reread[T any](ctx context.Context, t timing, read func(context.Context) (T, error)) (result T, err error) {
-	err = t.retry(ctx, isAmbiguous, func() (err error) {
+func reread[T any](ctx context.Context, in *invocation, read func(context.Context) (T, error)) (result T, err error) {
+	err = in.retry(ctx, isAmbiguous, func() (err error) {
 		result, err = read(ctx)
 		return err
 	})
@@ -21,27 +21,27 @@ func reread[T any](ctx context.Context, t timing, read func(context.Context) (T,
 
 // Tags adds retries to the account's method.
 func (a *resources) Tags(ctx context.Context) (map[string]int, error) {
-	return reread(ctx, a.timing, a.cloudAccount.Tags)
+	return reread(ctx, a.invocation, a.cloudAccount.Tags)
 }
 
 // Firewalls adds retries to the account's method.
 func (a *resources) Firewalls(ctx context.Context) ([]cloudaccess.Firewall, error) {
-	return reread(ctx, a.timing, a.cloudAccount.Firewalls)
+	return reread(ctx, a.invocation, a.cloudAccount.Firewalls)
 }
 
 // SSHKeys adds retries to the account's method.
 func (a *resources) SSHKeys(ctx context.Context) (map[string]string, error) {
-	return reread(ctx, a.timing, a.cloudAccount.SSHKeys)
+	return reread(ctx, a.invocation, a.cloudAccount.SSHKeys)
 }
 
 // ReservedIPv4s adds retries to the account's method.
 func (a *resources) ReservedIPv4s(ctx context.Context) ([]cloud.ReservedIP, error) {
-	return reread(ctx, a.timing, a.cloudAccount.ReservedIPv4s)
+	return reread(ctx, a.invocation, a.cloudAccount.ReservedIPv4s)
 }
 
 // CheckTemplate adds retries to the account's method.
 func (a *resources) CheckTemplate(ctx context.Context, t inventory.Template) ([]cloud.TemplateFault, error) {
-	return reread(ctx, a.timing, func(ctx context.Context) ([]cloud.TemplateFault, error) { return a.cloudAccount.CheckTemplate(ctx, t) })
+	return reread(ctx, a.invocation, func(ctx context.Context) ([]cloud.TemplateFault, error) { return a.cloudAccount.CheckTemplate(ctx, t) })
 }
 
 // observe returns what the account has. It lists reserved IPv6 addresses only if the file or the backup names one.
@@ -57,7 +57,7 @@ func (pl *planner) observe(ctx context.Context) (*observed, error) {
 		named = slices.Concat(named, pl.backup.settings.Ingress.ReservedIPs)
 	}
 	if slices.ContainsFunc(named, netip.Addr.Is6) {
-		s.reserved, err = reread(ctx, pl.timing, pl.account.ReservedIPs)
+		s.reserved, err = reread(ctx, pl.invocation, pl.account.ReservedIPs)
 	}
 	return s, err
 }

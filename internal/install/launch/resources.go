@@ -1,11 +1,11 @@
 package launch
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"net/netip"
 	"slices"
 	"sync"
@@ -30,6 +30,7 @@ type cloudAccount interface {
 	ReservedIPv4s(ctx context.Context) ([]cloud.ReservedIP, error)
 	Records(ctx context.Context, domain, name string) ([]cloud.DNSRecord, error)
 	DeleteRecord(ctx context.Context, domain string, id int64) error
+	Standing(ctx context.Context) (cloud.Standing, error)
 	ReservedIPLimit(ctx context.Context) (int, error)
 	MonthlyPrices(ctx context.Context) (map[string]inventory.MicroDollars, error)
 }
@@ -46,7 +47,7 @@ type resources struct {
 func (a *resources) look(ctx context.Context) (*observed, error) {
 	s := &observed{}
 	var err error
-	if s.tagged, err = reread(ctx, a.timing, a.machines); err != nil {
+	if s.tagged, err = reread(ctx, a.invocation, a.machines); err != nil {
 		return nil, err
 	}
 	if s.firewalls, err = a.Firewalls(ctx); err != nil {
@@ -58,7 +59,7 @@ func (a *resources) look(ctx context.Context) (*observed, error) {
 	if s.tags, err = a.Tags(ctx); err != nil {
 		return nil, err
 	}
-	s.sizes, err = reread(ctx, a.timing, a.Sizes)
+	s.sizes, err = reread(ctx, a.invocation, a.Sizes)
 	return s, err
 }
 
@@ -122,24 +123,36 @@ func (a *resources) syncMachines(ctx context.Context) (tagged []cloud.Droplet, e
 // reserveIP gets the cluster's entry point, once: a droplet has at most one reserved IP, so that one whose answer was lost is found there.
 func (a *resources) reserveIP(ctx context.Context, founder int64) error {
 	const place = "reserved IP"
+	mayExist := a.folder.read().Reserves
 	if err := a.folder.change(func(r *record) { r.Reserves = true }); err != nil {
 		return err
 	}
 	a.steps.Set(place, "reserving")
 	var address netip.Addr
 	err := a.repeat(ctx, func() (err error) {
-		if address, err = a.heldBy(ctx, founder); err == nil && !address.IsValid() {
-			address, err = a.Reserve(ctx, founder)
+		if address, err = a.heldBy(ctx, founder); err != nil || address.IsValid() {
+			return err
 		}
+
+		address, err = a.Reserve(ctx, founder)
+		if mayExist && cloud.IsRefused(err, http.StatusUnprocessableEntity) { // lists show an address's holder late
+			return laggingError{err}
+		}
+		mayExist = mayExist || isAmbiguous(err)
 		return err
 	})
 	if err != nil {
 		a.steps.Failed(place, err.Error())
-		return cmp.Or(ctx.Err(), err)
+		return err
 	}
 	a.steps.Done(place, address.String())
 	return a.folder.change(func(r *record) { r.ReservedIP = address })
 }
+
+// laggingError is a rejection that is worth a retry, because it may be due to an earlier request that reads do not show yet.
+type laggingError struct{ error }
+
+func (e laggingError) Unwrap() []error { return []error{e.error, cloud.ErrLagging} }
 
 // heldBy returns the reserved IPv4 that a droplet has, if any.
 func (a *resources) heldBy(ctx context.Context, droplet int64) (netip.Addr, error) {
@@ -164,7 +177,7 @@ func (a *resources) releaseIP(ctx context.Context, address netip.Addr) error {
 	if exists, err := a.hasIP(ctx, address); !exists {
 		return err
 	}
-	return fmt.Errorf("releasing reserved IP %s: %w: the account still lists it", address, cloud.ErrAmbiguous)
+	return fmt.Errorf("releasing reserved IP %s: %w: the account still lists it", address, cloud.ErrLagging)
 }
 
 func (a *resources) hasIP(ctx context.Context, address netip.Addr) (bool, error) {

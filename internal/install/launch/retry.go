@@ -32,26 +32,36 @@ func sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// retry repeats a call while its error is transient, for as long as a create may take to show.
-func (t timing) retry(ctx context.Context, isTransient func(error) bool, call func() error) error {
+// retry repeats a call while its error is transient, for as long as a create may take to show. It backs off while DigitalOcean fails.
+func (in *invocation) retry(ctx context.Context, isTransient func(error) bool, call func() error) error {
+	tries := attempts{in: in}
 	var deadline time.Time
 	for {
+		sent := time.Now()
 		err := call()
 		if deadline.IsZero() { // the first call may have waited for the rate limit
-			deadline = time.Now().Add(t.settle)
+			deadline = time.Now().Add(in.settle)
 		}
-		if err == nil || !isTransient(err) || ctx.Err() != nil || time.Now().After(deadline) {
-			return err
+		if err == nil || !isTransient(err) || isExhausted(err) {
+			return tries.explainInterrupt(err)
 		}
-		if err := t.pause(ctx); err != nil {
+		if ctx.Err() != nil {
+			return tries.explainInterrupt(ctx.Err())
+		}
+
+		tries.record(ctx, err, sent)
+		if time.Now().After(deadline) {
+			return tries.giveUp(err)
+		}
+		if err := tries.pause(ctx); err != nil {
 			return err
 		}
 	}
 }
 
 // repeat retries an idempotent call while its response is lost, or while DigitalOcean does not find what it refers to.
-func (t timing) repeat(ctx context.Context, call func() error) error {
-	return t.retry(ctx, func(err error) bool { return isAmbiguous(err) || isUnknownYet(err) }, call)
+func (in *invocation) repeat(ctx context.Context, call func() error) error {
+	return in.retry(ctx, func(err error) bool { return isAmbiguous(err) || isUnknownYet(err) }, call)
 }
 
 func isAmbiguous(err error) bool { return errors.Is(err, cloud.ErrAmbiguous) }
@@ -75,8 +85,8 @@ func isUnknownYet(err error) bool {
 }
 
 // remove deletes a resource, which may be gone already. A 404 counts only once isListed agrees, since a new resource can get one too.
-func (t timing) remove(ctx context.Context, call func() error, isListed func() (bool, error)) error {
-	return t.repeat(ctx, func() error {
+func (in *invocation) remove(ctx context.Context, call func() error, isListed func() (bool, error)) error {
+	return in.repeat(ctx, func() error {
 		err := call()
 		if errors.Is(err, cloud.ErrNotFound) {
 			if exists, listErr := isListed(); !exists {

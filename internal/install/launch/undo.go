@@ -253,7 +253,7 @@ func (u *undoer) deletePooled(ctx context.Context, r *remains) error {
 		}
 		tags, err := u.account.Tags(ctx)
 		if err == nil {
-			next, err = u.account.Tagged(ctx, tag)
+			next, err = reread(ctx, u.invocation, func(ctx context.Context) ([]cloud.Droplet, error) { return u.account.Tagged(ctx, tag) })
 		}
 		if err != nil {
 			return err

@@ -97,7 +97,7 @@ func (u *undoer) deleteRecords(ctx context.Context, r *remains) error {
 func (u *undoer) deleteRecord(ctx context.Context, record dnsRecord) error {
 	name := cmp.Or(strings.TrimSuffix(strings.TrimSuffix(record.FQDN, record.Domain), "."), "@")
 	isListed := func() (bool, error) {
-		all, err := reread(ctx, u.timing, func(ctx context.Context) ([]cloud.DNSRecord, error) {
+		all, err := reread(ctx, u.invocation, func(ctx context.Context) ([]cloud.DNSRecord, error) {
 			return u.account.Records(ctx, record.Domain, name)
 		})
 		if errors.Is(err, cloud.ErrNotFound) { // the domain is gone
