@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
+	"compress/gzip"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -567,8 +568,12 @@ func (s *shell) execute(m *fakeMachine, command string, in []byte) (string, erro
 	case strings.HasSuffix(command, "haproxy curl"):
 		return "", nil
 	case strings.HasPrefix(command, "set -e\nnew="):
-		m.program = in
-		sum := sha256.Sum256(in)
+		unpacked, err := gzip.NewReader(bytes.NewReader(in))
+		if err != nil {
+			return "", err
+		}
+		m.program, _ = io.ReadAll(unpacked) // the checksum covers it
+		sum := sha256.Sum256(m.program)
 		if m.sum = hex.EncodeToString(sum[:]); !strings.Contains(command, m.sum) {
 			return "", errors.New("the program did not arrive whole")
 		}
@@ -597,6 +602,8 @@ func (s *shell) setup(m *fakeMachine, args []string, secret string) (string, err
 		return "", fmt.Errorf("doproxy: setup: %q is no join token\n  fix: make one", secret)
 	case !isJoining && secret != s.w.token:
 		return "", fmt.Errorf("doproxy: setup: %q is no DigitalOcean token", secret)
+	case strings.HasPrefix(secret, "doo_v1_") && !strings.Contains(strings.Join(args, " "), "--allow-oauth-token"):
+		return "", errors.New("doproxy: setup: this is an OAuth token")
 	case !isJoining && !m.isMember:
 		s.founded++
 	}

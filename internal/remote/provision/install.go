@@ -2,12 +2,14 @@ package provision
 
 import (
 	"bytes"
+	"compress/gzip"
 	"context"
 	"debug/elf"
 	"errors"
 	"fmt"
 	"net/netip"
 	"strings"
+	"sync"
 
 	"github.com/doproxy/doproxy/deploy"
 	"github.com/doproxy/doproxy/internal/model/hexid"
@@ -15,9 +17,9 @@ import (
 
 // Program is a doproxy binary for load balancers.
 type Program struct {
-	Machine string // as uname -m prints it; empty for an unsupported processor
-	data    []byte
-	sum     string // SHA-256, in hexadecimal
+	Machine string        // as uname -m prints it; empty for an unsupported processor
+	packed  func() []byte // compressed with gzip, once for all machines
+	sum     string        // SHA-256, in hexadecimal
 }
 
 // machines are the names that uname -m has for processors.
@@ -29,11 +31,27 @@ func ParseProgram(data []byte) (*Program, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Program{data: data, sum: hexid.Sum(data), Machine: machines[binary.Machine]}, nil
+	packed := sync.OnceValue(func() []byte { return compress(data) })
+	return &Program{packed: packed, sum: hexid.Sum(data), Machine: machines[binary.Machine]}, nil
 }
 
-// installPackages installs what a load balancer needs of its distribution, with the script on its standard input.
-const installPackages = `script=$(cat); command -v haproxy >/dev/null && command -v curl >/dev/null || sh -c "$script" sh haproxy curl`
+// compress favors speed, because a leader with one CPU also runs it during a repair.
+func compress(data []byte) []byte {
+	var packed bytes.Buffer
+	w, _ := gzip.NewWriterLevel(&packed, gzip.BestSpeed) // the level is valid, and a buffer takes every write
+	_, _ = w.Write(data)
+	_ = w.Close()
+	return packed.Bytes()
+}
+
+// installPackages installs what a load balancer needs of its distribution, with the script on its standard input. If that is there, it only
+// tries to finish an interrupted installation, which may be that of an update and so must not fail the launch.
+const installPackages = `script=$(cat)
+if command -v haproxy >/dev/null && command -v curl >/dev/null; then
+	[ -z "$(dpkg --audit)" ] || sh -c "$script" sh haproxy curl
+	exit 0
+fi
+sh -c "$script" sh haproxy curl`
 
 // InstallPackages installs HAProxy and curl once cloud-init has finished.
 func (r *Remote) InstallPackages(ctx context.Context, progress func(string)) error {
@@ -51,7 +69,7 @@ const programSum = "sha256sum </usr/bin/doproxy 2>/dev/null || true"
 const installProgram = `set -e
 new=$(mktemp /usr/bin/.doproxy-XXXXXX)
 trap 'rm -f "$new"' EXIT
-cat >"$new"
+gzip -d >"$new" || true
 [ "$(sha256sum <"$new" | cut -d ' ' -f 1)" = %s ] || { echo 'the program did not arrive whole'; exit 1; }
 chmod 755 "$new"
 mv "$new" /usr/bin/doproxy`
@@ -83,7 +101,7 @@ func (r *Remote) installSoftware(ctx context.Context, p *Program, progress func(
 		packages <- r.InstallPackages(ctx, progress)
 	}()
 	if !isInstalled {
-		if _, err = r.Run(ctx, fmt.Sprintf(installProgram, p.sum), bytes.NewReader(p.data), nil); err != nil {
+		if _, err = r.Run(ctx, fmt.Sprintf(installProgram, p.sum), bytes.NewReader(p.packed()), nil); err != nil {
 			err = fmt.Errorf("copying the binary: %w", err)
 		}
 	}
