@@ -150,3 +150,32 @@ func TestRotateTokenWithDifferentTokens(t *testing.T) {
 		rotateToken(t, c, secondToken, 0, "You can revoke the old one", "--server", c.Nodes[2].APIAddress())
 	})
 }
+
+func TestRotateToOAuthToken(t *testing.T) {
+	const oauthToken = "doo_v1_4444"
+	o := rotationOptions()
+	o.Nodes = 1
+	o.ReservedIP = false
+	o.Cloud.LimitedTokens[oauthToken] = digitalocean.LeastScopes()
+	agenttest.Run(t, o, func(c *agenttest.Cluster) {
+		checkProblem := func(want bool) {
+			t.Helper()
+			time.Sleep(time.Minute)
+			status, _, _ := c.TryInTerminal("", "status")
+			if got := strings.Contains(status, "OAuth token"); got != want {
+				t.Errorf("status names the token: got %t, want %t:\n%s", got, want, status)
+			}
+		}
+
+		rotateToken(t, c, oauthToken, cli.ExitUsage, "https://cloud.digitalocean.com/account/api/tokens")
+		rotateToken(t, c, oauthToken, cli.ExitUsage, "--allow-oauth-token", "--dry-run")
+		checkProblem(false)
+
+		rotateToken(t, c, oauthToken, 0, "You can revoke the old one", "--allow-oauth-token")
+		checkProblem(true)
+		c.Doproxy("scale", "web=1")
+
+		rotateToken(t, c, secondToken, 0, "You can revoke the old one")
+		checkProblem(false)
+	})
+}

@@ -13,6 +13,7 @@ import (
 	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/inventory/secret"
 	"github.com/doproxy/doproxy/node"
 )
 
@@ -27,7 +28,7 @@ const (
 )
 
 // watchScopes reports, for as long as this node leads, which scopes its DigitalOcean token lacks,
-// and which ones it has beyond need.
+// which ones it has beyond need, and whether it is short-lived.
 func (a *agent) watchScopes(ctx context.Context, api *digitalocean.Client) {
 	defer a.reporter.SetConditions(node.SourceToken)
 	since := timing.Stamp(a.o.Now())
@@ -45,9 +46,12 @@ func (a *agent) watchScopes(ctx context.Context, api *digitalocean.Client) {
 			}
 		}
 		conditions := scopeConditions(a.cfg.Node, since, api.MissingScopes(), excess)
+		if secret.IsOAuthToken(token) {
+			conditions = append(conditions, shortLivedCondition(a.cfg.Node, since))
+		}
 		if !reflect.DeepEqual(conditions, a.reporter.Conditions(node.SourceToken)) {
 			for _, c := range conditions {
-				a.logger.Warn("the DigitalOcean token's scopes differ from those that doproxy needs", "difference", c.Message, "fix", c.Fix)
+				a.logger.Warn("the DigitalOcean token has a problem", "problem", c.Message, "fix", c.Fix)
 			}
 			a.reporter.SetConditions(node.SourceToken, conditions...)
 		}
@@ -94,4 +98,13 @@ func scopeConditions(name string, since time.Time, missing, excess []string) (al
 	add(condition.TokenExcessScopes,
 		"this node's DigitalOcean token has more scopes than doproxy needs, such as %s, which increases the damage if it leaks", fix, excess)
 	return all
+}
+
+// shortLivedCondition returns the condition of a node that has an OAuth token.
+func shortLivedCondition(name string, since time.Time) inventory.Condition {
+	return inventory.Condition{
+		Key: string(condition.TokenShortLived), Type: condition.TokenShortLived, Node: name, Since: since,
+		Message: "this node's DigitalOcean token " + secret.OAuthProblem,
+		Fix:     secret.PersonalTokenFix + ", and run `doproxy cluster rotate-token`",
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/inventory/secret"
 )
 
 // Command is `doproxy setup`.
@@ -49,6 +50,7 @@ a join token from ` + "`doproxy cluster token`" + ` on an existing load balancer
 	flags.StringVar(&o.address, "address", "", "`IP` at which other nodes reach a machine that is not a droplet (default: its only one)")
 	flags.BoolVar(&o.api, "api", false, "expose the API to other machines, with TLS on port 7475")
 	flags.StringVar(&o.tokenFile, "token-file", "", "`FILE` with the DigitalOcean token (default: the installed token, or a prompt)")
+	flags.BoolVar(&o.allowsOAuth, secret.AllowOAuthFlag, false, secret.AllowOAuthUsage)
 	flags.StringArrayVar(&o.reservedIPv6, "reserved-ipv6", nil, "reserved IPv6 `ADDRESS` that this node may hold; repeatable")
 	flags.BoolVar(&o.reservedOnly, "reserved-only", false, "listen only on reserved IPs")
 	flags.BoolVar(&o.force, "force", false, "create a new cluster even if the account has droplets from another one")
@@ -63,6 +65,7 @@ type options struct {
 	file, node, tokenFile, address string
 	join, api, reservedOnly, yes   bool
 	force, noWait, noCloud         bool
+	allowsOAuth                    bool
 	reservedIPv6                   []string
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/remote/openssh"
+	"github.com/doproxy/doproxy/inventory/secret"
 )
 
 // nextCommand returns the command that sets up another machine like this one. It omits this machine's name and address.
@@ -28,6 +29,9 @@ func (o options) nextCommand(store string) string {
 	}
 	if o.noCloud {
 		words = append(words, "--no-cloud")
+	}
+	if o.allowsOAuth {
+		words = append(words, "--"+secret.AllowOAuthFlag)
 	}
 	if o.tokenFile != "" {
 		words = append(words, "--token-file", o.tokenFile)

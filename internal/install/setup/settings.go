@@ -3,6 +3,7 @@ package setup
 import (
 	"cmp"
 	"context"
+	"errors"
 	"os"
 	"strings"
 	"time"
@@ -35,6 +36,9 @@ func (s *setup) readCluster(ctx context.Context) (err error) {
 	f, err := config.Decode("the cluster's configuration", c.File)
 	if err != nil {
 		return err
+	}
+	if c.DigitalOceanToken != "" { // the cluster already uses it
+		s.allowsOAuth = true
 	}
 	if s.token = c.DigitalOceanToken; s.token == "" && !f.NoCloud && !exists(tokenFile) {
 		if s.token, err = s.askToken(); err != nil {
@@ -186,6 +190,10 @@ func (s *setup) askToken() (string, error) {
 
 // checkToken refuses a new token that DigitalOcean does not take. If it cannot be asked, the agent says so later.
 func (s *setup) checkToken(ctx context.Context) error {
+	if secret.IsOAuthToken(s.newToken()) && !s.allowsOAuth {
+		return &cli.Failure{Op: op, Err: errors.New("the DigitalOcean token " + secret.OAuthProblem), Exit: cli.ExitRefused,
+			Fix: []string{secret.PersonalTokenFix, secret.AllowOAuthFix}}
+	}
 	if s.token == "" {
 		return nil
 	}
@@ -197,6 +205,19 @@ func (s *setup) checkToken(ctx context.Context) error {
 			"DigitalOcean rejected the token: %s", rejection)
 	}
 	return err
+}
+
+// newToken returns the token that the node would begin to use, or "" if it keeps its token or needs none.
+func (s *setup) newToken() string {
+	data, _ := os.ReadFile(tokenFile) // it may not exist
+	installed := secret.TokenIn(data)
+	token := cmp.Or(s.token, installed)
+
+	isInUse := token == installed && exists(configFile)
+	if s.noCloud || isInUse {
+		return ""
+	}
+	return token
 }
 
 // tokenCheckTime is how long DigitalOcean may take to say whether a token is good.

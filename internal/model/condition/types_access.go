@@ -12,6 +12,7 @@ const (
 	TokenExcessScopes  inventory.EventType = "token.excess_scopes"
 	TokenMissingScopes inventory.EventType = "token.missing_scopes"
 	TokenRejected      inventory.EventType = "token.rejected"
+	TokenShortLived    inventory.EventType = "token.short_lived"
 
 	AccessAuthoritiesRetired inventory.EventType = "access.authorities_retired"
 	AccessAuthorityRotated   inventory.EventType = "access.authority_rotated"
@@ -72,6 +73,12 @@ var accessTypes = []Entry{
 		Meaning: "DigitalOcean rejects the API token, so failover, healing and scaling do not work.",
 		Fix:     "Create a new token, and run doproxy cluster rotate-token.",
 		Paging:  Paging{AddsImpact: true},
+	},
+	{
+		Type: TokenShortLived, Kind: Condition, Severity: Warning,
+		Meaning: "The leader's DigitalOcean token is an OAuth token, such as doctl's. Failover, healing and scaling stop when it expires.",
+		Fix:     "Create a personal access token, and run doproxy cluster rotate-token.",
+		Paging:  Paging{NeedsAction: true, AddsImpact: true},
 	},
 
 	{Type: AccessAuthoritiesRetired, Kind: Event, Meaning: "Previous API CAs are retired and their certificates become invalid."},

@@ -27,9 +27,11 @@ type RotateCloudTokenRequest struct {
 	// The new DigitalOcean token.
 	Token string `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
 	// Checks the token without using it.
-	ValidateOnly  bool `protobuf:"varint,2,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ValidateOnly bool `protobuf:"varint,2,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	// Accepts a short-lived OAuth token (doo_v1_), such as that of `doctl auth login`.
+	AllowOauthToken bool `protobuf:"varint,3,opt,name=allow_oauth_token,json=allowOauthToken,proto3" json:"allow_oauth_token,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *RotateCloudTokenRequest) Reset() {
@@ -72,6 +74,13 @@ func (x *RotateCloudTokenRequest) GetToken() string {
 func (x *RotateCloudTokenRequest) GetValidateOnly() bool {
 	if x != nil {
 		return x.ValidateOnly
+	}
+	return false
+}
+
+func (x *RotateCloudTokenRequest) GetAllowOauthToken() bool {
+	if x != nil {
+		return x.AllowOauthToken
 	}
 	return false
 }
@@ -135,10 +144,11 @@ var File_doproxy_v1_cloud_token_service_proto protoreflect.FileDescriptor
 const file_doproxy_v1_cloud_token_service_proto_rawDesc = "" +
 	"\n" +
 	"$doproxy/v1/cloud_token_service.proto\x12\n" +
-	"doproxy.v1\x1a\x17doproxy/v1/access.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/api/field_behavior.proto\"Y\n" +
+	"doproxy.v1\x1a\x17doproxy/v1/access.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/api/field_behavior.proto\"\x85\x01\n" +
 	"\x17RotateCloudTokenRequest\x12\x19\n" +
 	"\x05token\x18\x01 \x01(\tB\x03\xe0A\x02R\x05token\x12#\n" +
-	"\rvalidate_only\x18\x02 \x01(\bR\fvalidateOnly\"V\n" +
+	"\rvalidate_only\x18\x02 \x01(\bR\fvalidateOnly\x12*\n" +
+	"\x11allow_oauth_token\x18\x03 \x01(\bR\x0fallowOauthToken\"V\n" +
 	"\x18RotateCloudTokenResponse\x12 \n" +
 	"\vfingerprint\x18\x01 \x01(\tR\vfingerprint\x12\x18\n" +
 	"\achanged\x18\x02 \x01(\bR\achanged2\x9f\x01\n" +

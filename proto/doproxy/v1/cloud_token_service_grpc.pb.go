@@ -30,7 +30,8 @@ const (
 type CloudTokenServiceClient interface {
 	// Replaces the DigitalOcean token on all nodes that share this node's token, without a restart.
 	// Nodes that are down switch when they return. Returns INVALID_ARGUMENT if DigitalOcean rejects
-	// the token, if it lacks a scope that the cluster uses, or if it belongs to another account.
+	// the token, if it lacks a scope that the cluster uses, if it belongs to another account, or if
+	// it is an OAuth token and allow_oauth_token is not set.
 	RotateCloudToken(ctx context.Context, in *RotateCloudTokenRequest, opts ...grpc.CallOption) (*RotateCloudTokenResponse, error)
 }
 
@@ -60,7 +61,8 @@ func (c *cloudTokenServiceClient) RotateCloudToken(ctx context.Context, in *Rota
 type CloudTokenServiceServer interface {
 	// Replaces the DigitalOcean token on all nodes that share this node's token, without a restart.
 	// Nodes that are down switch when they return. Returns INVALID_ARGUMENT if DigitalOcean rejects
-	// the token, if it lacks a scope that the cluster uses, or if it belongs to another account.
+	// the token, if it lacks a scope that the cluster uses, if it belongs to another account, or if
+	// it is an OAuth token and allow_oauth_token is not set.
 	RotateCloudToken(context.Context, *RotateCloudTokenRequest) (*RotateCloudTokenResponse, error)
 	mustEmbedUnimplementedCloudTokenServiceServer()
 }

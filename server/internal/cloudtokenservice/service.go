@@ -11,6 +11,7 @@ import (
 	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/nocloud"
 	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/inventory/secret"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/txn"
 )
@@ -43,6 +44,10 @@ func (s *Service) RotateCloudToken(ctx context.Context, req *pb.RotateCloudToken
 	}
 	if st.Meta == nil {
 		return nil, status.Error(codes.Unavailable, "this node has not loaded the inventory yet")
+	}
+	isNew := req.GetToken() != s.Tokens.CloudToken()
+	if isNew && secret.IsOAuthToken(req.GetToken()) && !req.GetAllowOauthToken() {
+		return nil, api.Invalid("token", "***", secret.OAuthProblem+": "+secret.PersonalTokenFix+", "+secret.AllowOAuthFix+" (allow_oauth_token)")
 	}
 	problem, err := s.Tokens.CheckCloudToken(ctx, st, req.GetToken())
 	if err != nil {

@@ -42,6 +42,7 @@ Nodes that are down switch when they return.`,
 		Example: "  doproxy cluster rotate-token\n  doproxy cluster rotate-token --dry-run < new-token",
 	}
 	cmd.Flags().BoolVar(&req.ValidateOnly, "dry-run", false, "check the token without using it")
+	cmd.Flags().BoolVar(&req.AllowOauthToken, secret.AllowOAuthFlag, false, secret.AllowOAuthUsage)
 	cmd.RunE = c.Run(func(s *session.Session, _ []string) error {
 		line, err := s.ReadSecret("New DigitalOcean token: ")
 		if err != nil {
