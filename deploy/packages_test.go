@@ -29,7 +29,8 @@ func checkInstallation(t *testing.T, apt string) {
 }
 
 func TestInstallPackagesDespiteBrokenRepository(t *testing.T) {
-	checkInstallation(t, `case "$*" in *update) echo 'E: The repository is not signed.'; exit 100 ;; *) echo "$@" >"${0%/*}/installed" ;; esac`)
+	checkInstallation(t, `case "$*" in *update) echo 'E: The repository is not signed.'; exit 100 ;;
+		*) echo "$@" >"${0%/*}/installed" ;; esac`)
 }
 
 // apt repairs dependencies only if it is given no package to install.

@@ -95,6 +95,24 @@ func TestUndoKeepsAddressInUse(t *testing.T) {
 	}
 }
 
+// The list that the plan is made from does not show the move yet.
+func TestUndoKeepsAddressThatHasJustMoved(t *testing.T) {
+	w, address := launched(t)
+	w.create("successor")
+	droplets, err := w.sim.Droplets(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.call(http.MethodPost, "reserved_ips/"+address+"/actions", map[string]any{"type": "assign", "droplet_id": droplets[len(droplets)-1].ID})
+	previous := map[string]any{"reserved_ips.*.droplet.id": droplets[0].ID}
+	w.fault(dosim.Fault{Kind: dosim.FaultEdit, Method: http.MethodGet, Path: "/v2/reserved_ips", Set: previous, Count: 1})
+
+	_, errs := w.must("--undo", "--yes")
+	if got := w.account()["reserved_ips"]; len(got) != 1 {
+		t.Errorf("got the reserved IPs %v, want %s:\n%s", got, address, errs)
+	}
+}
+
 // TestLaunchWithoutFolder recognises the cluster of its name, by whatever is left of it.
 func TestLaunchWithoutFolder(t *testing.T) {
 	for _, hasMarkers := range []bool{true, false} {

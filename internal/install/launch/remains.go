@@ -3,6 +3,7 @@ package launch
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/netip"
@@ -181,13 +182,47 @@ func (r *remains) findAddresses(cluster string, known *record, s *observed) {
 		case isOwn && (isHeld || ip.Droplet == 0):
 			r.addresses = append(r.addresses, ip.Address)
 		case isOwn:
-			r.others = append(r.others, fmt.Sprintf("reserved IP %s: it is assigned to droplet %d, which is not one of the load balancers",
-				ip.Address, ip.Droplet))
+			r.keepAddress(ip)
 		case isHeld:
 			r.others = append(r.others, fmt.Sprintf("reserved IP %s: launch has no record of creating it. DigitalOcean bills a reserved "+
 				"IPv4 address while it is unassigned", ip.Address))
 		}
 	}
+}
+
+// keepAddress leaves a reserved IP to the other droplet that holds it.
+func (r *remains) keepAddress(ip cloud.ReservedIP) {
+	r.addresses = slices.DeleteFunc(r.addresses, func(address netip.Addr) bool { return address == ip.Address })
+	r.others = append(r.others, fmt.Sprintf("reserved IP %s: it is assigned to droplet %d, which is not one of the load balancers",
+		ip.Address, ip.Droplet))
+}
+
+// keepMovedAddresses checks the holders again once the load balancers are gone. The plan's list may have shown the previous holder of an
+// address that had just been moved, and a release cannot be undone.
+func (u *undoer) keepMovedAddresses(ctx context.Context, r *remains) error {
+	if len(r.addresses) == 0 {
+		return nil
+	}
+	all, err := u.account.ReservedIPv4s(ctx)
+	if err != nil {
+		return err
+	}
+
+	for _, ip := range all {
+		hasOtherHolder := ip.Droplet != 0 && !slices.Contains(ids(r.machines), ip.Droplet)
+		if !hasOtherHolder || !slices.Contains(r.addresses, ip.Address) {
+			continue
+		}
+		_, err := reread(ctx, u.invocation, func(ctx context.Context) (cloud.Droplet, error) { return u.account.Droplet(ctx, ip.Droplet) })
+		if errors.Is(err, cloud.ErrNotFound) { // a load balancer that the plan did not have yet
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		r.keepAddress(ip)
+	}
+	return nil
 }
 
 // findLoginKeys finds the cluster's own key in the account: by its fingerprint, or without the folder by its name.

@@ -47,7 +47,8 @@ func TestAccountThatOnlyWarns(t *testing.T) {
 func TestForbiddenCreateNamesBilling(t *testing.T) {
 	w := newWorld(t, dosim.Options{})
 	w.fault(dosim.Fault{
-		Kind: dosim.FaultError, Method: http.MethodPost, Path: "/v2/droplets", Status: http.StatusForbidden, Message: "A payment method is required",
+		Kind: dosim.FaultError, Method: http.MethodPost, Path: "/v2/droplets", Status: http.StatusForbidden,
+		Message: "A payment method is required",
 	})
 	_, errs, _ := w.run(t.Context(), "--region", "nyc3", "--yes", "--nodes", "1", w.file(""))
 	_, fixes, _ := strings.Cut(errs, "fix: ")

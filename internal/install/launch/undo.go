@@ -152,6 +152,9 @@ func (u *undoer) removeRest(ctx context.Context, r *remains) error {
 	if err := u.finishDroplets(ctx, r); err != nil {
 		return err
 	}
+	if err := u.keepMovedAddresses(ctx, r); err != nil {
+		return err
+	}
 	for _, part := range u.partsOf(ctx, r) {
 		u.steps.Set(part.place, "removing "+part.what)
 		if err := u.remove(ctx, part.remove, part.isListed); err != nil {
