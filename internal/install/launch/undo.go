@@ -152,6 +152,9 @@ func (u *undoer) removeRest(ctx context.Context, r *remains) error {
 	if err := u.finishDroplets(ctx, r); err != nil {
 		return err
 	}
+	if err := u.keepMovedAddresses(ctx, r); err != nil {
+		return err
+	}
 	for _, part := range u.partsOf(ctx, r) {
 		u.steps.Set(part.place, "removing "+part.what)
 		if err := u.remove(ctx, part.remove, part.isListed); err != nil {
@@ -253,7 +256,7 @@ func (u *undoer) deletePooled(ctx context.Context, r *remains) error {
 		}
 		tags, err := u.account.Tags(ctx)
 		if err == nil {
-			next, err = u.account.Tagged(ctx, tag)
+			next, err = reread(ctx, u.invocation, func(ctx context.Context) ([]cloud.Droplet, error) { return u.account.Tagged(ctx, tag) })
 		}
 		if err != nil {
 			return err
