@@ -25,6 +25,7 @@ func newSimulator(t *testing.T, o dosim.Options, options ...openapitest.Option) 
 // newSimulatorBehind starts a simulator whose requests go through what wrap returns for its handler.
 func newSimulatorBehind(t *testing.T, o dosim.Options, wrap func(http.Handler) http.Handler) *simulator {
 	t.Helper()
+	o.ConsistentIPs = true // the client passes on what the API shows; package ingress deals with its lag
 	sim, err := dosim.New(o)
 	if err != nil {
 		t.Fatal(err)

@@ -1,6 +1,9 @@
 package dosim
 
-import "time"
+import (
+	"math/rand/v2"
+	"time"
+)
 
 // account is the data that the API reads and edits. It runs nothing: servers, timers and the lock belong to Sim.
 type account struct {
@@ -9,6 +12,9 @@ type account struct {
 	state   *state
 	ghosts  []ghost              // droplets that are gone and still shown, ascending by end
 	lagging map[string]time.Time // until when new resources are hidden; see startLag
+
+	lateChanges []lateChange // oldest first
+	random      *rand.Rand   // from Options.Seed
 }
 
 // accountUUID names the one account that there is.

@@ -133,6 +133,13 @@ func (a Admin) Assigns(ctx context.Context) ([]Assign, error) {
 	return out.Assigns, err
 }
 
+// Holder returns the droplet that a reserved IP is assigned to, or 0. Unlike the API, it does not lag.
+func (a Admin) Holder(ctx context.Context, address string) (int, error) {
+	var out struct{ Holders map[string]int }
+	err := a.call(ctx, http.MethodGet, "holders", nil, &out)
+	return out.Holders[address], err
+}
+
 // ResetAssigns empties the list of assigns.
 func (a Admin) ResetAssigns(ctx context.Context) error {
 	return a.call(ctx, http.MethodDelete, "assigns", nil, nil)

@@ -121,6 +121,7 @@ func (s *Sim) adminRoutes(mux *http.ServeMux) {
 	admin("PUT /_sim/droplets/{id}/host", a.withDroplet(s.adminHost))
 	admin("PATCH /_sim/limits", a.adminSetLimits)
 	admin("GET /_sim/release-runs", s.adminReleaseRuns)
+	admin("GET /_sim/holders", s.adminHolders)
 	admin("GET /_sim/assigns", s.adminAssigns)
 	admin("DELETE /_sim/assigns", s.adminResetAssigns)
 	admin("GET /_sim/calls", func(*http.Request) (any, error) { return s.calls.list(), nil })

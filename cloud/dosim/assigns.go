@@ -27,8 +27,7 @@ func (s *Sim) Assigns() []Assign {
 	return slices.Clone(s.assigns)
 }
 
-// scheduleAssign applies an assign or unassign, at once or after the move delay. The API
-// shows it already.
+// scheduleAssign applies an assign or unassign, at once or after the move delay.
 func (s *Sim) scheduleAssign(a netip.Addr, droplet int, now time.Time) {
 	if s.options.MoveDelay == 0 {
 		s.applyAssign(a, droplet, now, now)

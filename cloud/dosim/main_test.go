@@ -37,6 +37,7 @@ func start(t *testing.T, o dosim.Options, options ...openapitest.Option) *world 
 	if o.DropletPort == 0 {
 		o.DropletPort = freeport.Port(t)
 	}
+	o.ConsistentIPs = true // reserved_lag_test.go tests the default, in simulated time
 	sim, err := dosim.New(o)
 	if err != nil {
 		t.Fatal(err)

@@ -1,6 +1,7 @@
 package dosim
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,12 +19,14 @@ const (
 	DefaultDropletPort     = 8080
 	DefaultDropletLimit    = 10000
 	DefaultReservedIPLimit = 500
+	DefaultAssignLag       = time.Second
+	DefaultNotFoundFor     = 2 * time.Second
 	// AutoPrefix lets the simulator choose a free /16 of 127.0.0.0/8.
 	AutoPrefix = "auto"
 )
 
 // Options says how a simulator behaves. The zero value is usable: everything
-// happens at once, nothing is limited and nothing is kept.
+// happens at once, nothing is limited and nothing is kept. Only reads of reserved IPs lag.
 type Options struct {
 	// Token is the bearer token that API calls must carry; "" is DefaultToken. It has every scope.
 	Token string
@@ -50,6 +53,15 @@ type Options struct {
 
 	// TagLag is how long lists by a tag still miss a droplet that has got it after it was created.
 	TagLag time.Duration
+
+	// AssignLag is how long after the action gets and lists still show the previous holder of a reserved IP; 0 is DefaultAssignLag.
+	AssignLag time.Duration
+	// NotFoundFor is how long gets then respond with 404, for one in three moves and new addresses; 0 is DefaultNotFoundFor.
+	NotFoundFor time.Duration
+	// Seed decides which moves and addresses those are.
+	Seed uint64
+	// ConsistentIPs turns both off: reads show each change of a reserved IP immediately.
+	ConsistentIPs bool
 
 	// DropletPort is the TCP port of every droplet's HTTP server; 0 is DefaultDropletPort.
 	DropletPort int
@@ -128,6 +140,7 @@ func (o Options) Validate() error {
 		{"BootDelay", o.BootDelay}, {"AppDelay", o.AppDelay}, {"DeleteDelay", o.DeleteDelay},
 		{"ActionDelay", o.ActionDelay}, {"ListLag", o.ListLag}, {"DeleteLag", o.DeleteLag},
 		{"MoveDelay", o.MoveDelay}, {"TagLag", o.TagLag}, {"GetLag", o.GetLag}, {"FirewallDelay", o.FirewallDelay},
+		{"AssignLag", o.AssignLag}, {"NotFoundFor", o.NotFoundFor},
 	} {
 		if d.value < 0 {
 			errs = append(errs, fmt.Errorf("%s is %s: give a duration of 0 or more", d.name, d.value))
@@ -205,6 +218,8 @@ func (o Options) withDefaults() Options {
 	if o.ReservedIPLimit == 0 {
 		o.ReservedIPLimit = DefaultReservedIPLimit
 	}
+	o.AssignLag = cmp.Or(o.AssignLag, DefaultAssignLag)
+	o.NotFoundFor = cmp.Or(o.NotFoundFor, DefaultNotFoundFor)
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}

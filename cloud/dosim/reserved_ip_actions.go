@@ -17,7 +17,7 @@ type reservedActionBody struct {
 }
 
 // actOnReservedIP assigns and unassigns. The assignment holds at once; the
-// action is completed later.
+// action is completed later, and reads show it later still.
 func (s reservedIPv4API) actOnReservedIP(r *request, ip *reservedIP) answer {
 	var body reservedActionBody
 	if err := r.decode(&body); err != nil {
@@ -45,6 +45,7 @@ func (s reservedIPv4API) actOnReservedIP(r *request, ip *reservedIP) answer {
 	a := s.startReservedAction(r, body.Type+"_ip", s.name, ip.Region, ip.IP)
 	ip.Action = a.ID
 	if !a.Fails {
+		s.delayAssignment(ip.IP, ip.Droplet, r.now)
 		ip.Droplet = body.Droplet
 		s.scheduleAssign(ip.IP, ip.Droplet, r.now)
 	}

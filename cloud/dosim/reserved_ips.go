@@ -48,7 +48,7 @@ func (s reservedIPv4API) reservedIPBody(ip *reservedIP) reservedIPBody {
 	b := reservedIPBody{
 		IP: ip.IP.String(), Region: s.state.region(ip.Region), ProjectID: s.state.projectOf(ip), Locked: s.underWay(ip.Action, time.Now()),
 	}
-	if d := s.state.droplet(ip.Droplet); d != nil {
+	if d := s.shownHolder(ip.IP, ip.Droplet); d != nil {
 		b.Droplet = new(s.dropletBody(d))
 	}
 	return b
@@ -106,6 +106,7 @@ func (s reservedIPv4API) createReservedIP(r *request) answer {
 	s.state.ReservedIPs = append(s.state.ReservedIPs, ip)
 	s.startLag(r.now, varReservedIP, addr)
 	s.startLag(r.now, varFloatingIP, addr)
+	s.delayCreation(addr, r.now)
 	links := map[string]any{"droplets": []actionLink{}, "actions": []actionLink{}}
 	if body.Droplet != 0 {
 		a := s.startReservedAction(r, "assign_ip", s.name, ip.Region, ip.IP)
@@ -113,6 +114,7 @@ func (s reservedIPv4API) createReservedIP(r *request) answer {
 		if a.Fails {
 			ip.Droplet = 0
 		} else {
+			s.delayAssignment(ip.IP, 0, r.now)
 			s.scheduleAssign(ip.IP, ip.Droplet, r.now)
 		}
 		links["droplets"] = []actionLink{{body.Droplet, "droplet", r.base() + "/v2/droplets/" + strconv.Itoa(body.Droplet)}}
@@ -130,7 +132,10 @@ func (s reservedIPv4API) reservedIPOf(droplet int) *reservedIP {
 	return nil
 }
 
-func (s reservedIPv4API) getReservedIP(_ *request, ip *reservedIP) answer {
+func (s reservedIPv4API) getReservedIP(r *request, ip *reservedIP) answer {
+	if s.isHidden(ip.IP, r.now) {
+		return notFound
+	}
 	return ok(map[string]any{s.name: s.reservedIPBody(ip)})
 }
 

@@ -35,7 +35,7 @@ type reservedIPv6Body struct {
 
 func (s reservedIPv6API) reservedIPv6Body(ip *reservedIPv6) reservedIPv6Body {
 	b := reservedIPv6Body{IP: ip.IP.String(), RegionSlug: ip.Region, ReservedAt: ip.Reserved.UTC().Truncate(time.Second)}
-	if d := s.state.droplet(ip.Droplet); d != nil {
+	if d := s.shownHolder(ip.IP, ip.Droplet); d != nil {
 		b.Droplet = new(s.dropletBody(d))
 	}
 	return b
@@ -83,11 +83,15 @@ func (s reservedIPv6API) createReservedIPv6(r *request) answer {
 		Region: body.Region, Reserved: r.now,
 	}
 	s.startLag(r.now, varReservedIPv6, ip.IP)
+	s.delayCreation(ip.IP, r.now)
 	s.state.ReservedIPv6 = append(s.state.ReservedIPv6, ip)
 	return created(map[string]any{"reserved_ipv6": s.reservedIPv6Body(ip)})
 }
 
-func (s reservedIPv6API) getReservedIPv6(_ *request, ip *reservedIPv6) answer {
+func (s reservedIPv6API) getReservedIPv6(r *request, ip *reservedIPv6) answer {
+	if s.isHidden(ip.IP, r.now) {
+		return notFound
+	}
 	return ok(map[string]any{"reserved_ipv6": s.reservedIPv6Body(ip)})
 }
 
@@ -131,6 +135,7 @@ func (s reservedIPv6API) actOnReservedIPv6(r *request, ip *reservedIPv6) answer 
 	a := s.startReservedAction(r, body.Type+"_ip", "reserved_ipv6", ip.Region, ip.IP)
 	ip.Action = a.ID
 	if !a.Fails {
+		s.delayAssignment(ip.IP, ip.Droplet, r.now)
 		ip.Droplet = body.Droplet
 		s.scheduleAssign(ip.IP, ip.Droplet, r.now)
 	}

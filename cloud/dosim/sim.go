@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/netip"
@@ -77,6 +78,7 @@ func New(o Options) (*Sim, error) {
 		lastApps: map[netip.AddrPort]*app{},
 		entry:    newEntry(o.EntryPorts, o.CutOnMove),
 	}
+	s.random = rand.New(rand.NewPCG(o.Seed, 0)) //nolint:gosec // a seed must give the same run again
 	s.timeline = newTimeline(&s.mu)
 	if s.state == nil {
 		s.state = newState(x)

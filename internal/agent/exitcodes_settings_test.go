@@ -37,8 +37,8 @@ func TestExitCodeContractForSettings(t *testing.T) {
 			p.expect(cli.ExitOK, "", apply, p.file(formerImage))
 			address, corrected := p.reserve()
 			p.expect(cli.ExitOK, "", apply, corrected)
-			if ip, _, err := p.API.ReservedIPs.Get(p.Context(), address); err != nil || ip.Droplet == nil {
-				p.t.Errorf("apply has returned, and the address is %v: %v", ip, err)
+			if droplet, err := p.Cloud.Holder(p.Context(), address); err != nil || droplet == 0 {
+				p.t.Errorf("apply has returned, and the address is at droplet %d: %v", droplet, err)
 			}
 		},
 		"a domain that the account lacks": func(p pipeline) {

@@ -75,11 +75,15 @@ func (c *cluster) entry(i int) string {
 
 // holder is the node that DigitalOcean has a reserved IP at, "" if none.
 func (c *cluster) holder(address string) (string, error) {
-	ip, _, err := c.api().ReservedIPs.Get(context.Background(), address)
-	if err != nil || ip.Droplet == nil {
+	id, err := c.admin().Holder(context.Background(), address)
+	if err != nil || id == 0 {
 		return "", err
 	}
-	return ip.Droplet.Name, nil
+	droplet, _, err := c.api().Droplets.Get(context.Background(), id)
+	if err != nil {
+		return "", err
+	}
+	return droplet.Name, nil
 }
 
 // nodeDroplet is the id of a node's own droplet.

@@ -225,11 +225,11 @@ func (l *laptop) destroy(ids ...int) {
 // holder returns the id of the droplet that holds a reserved IP.
 func (l *laptop) holder(address string) int {
 	l.t.Helper()
-	ip, _, err := l.cloud.API.ReservedIPs.Get(l.t.Context(), address)
-	if err != nil || ip.Droplet == nil {
-		l.t.Fatalf("%s has no holder: %v", address, err)
+	droplet := l.cloud.Holder(address)
+	if droplet == 0 {
+		l.t.Fatalf("%s has no holder", address)
 	}
-	return ip.Droplet.ID
+	return droplet
 }
 
 // interrupt kills a command once its output has some words.

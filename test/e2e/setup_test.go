@@ -106,15 +106,7 @@ func (n *newMachines) servesDroplets(address string) error {
 
 // holder is the id of the droplet that has the reserved IP; zero is none.
 func (n *newMachines) holder() int {
-	n.t.Helper()
-	now, _, err := n.cloud.API.ReservedIPs.Get(n.t.Context(), n.ip)
-	if err != nil {
-		n.t.Fatal(err)
-	}
-	if now.Droplet == nil {
-		return 0
-	}
-	return now.Droplet.ID
+	return n.cloud.Holder(n.ip)
 }
 
 // holdAptLock has a process hold the locks of apt and dpkg for the next seconds, as DigitalOcean's droplet agent does on first boot.

@@ -144,12 +144,9 @@ func (c *rig) assign(droplet int) {
 
 // holder returns the droplet that has the reserved IP, or 0.
 func (c *rig) holder() int {
-	ip, _, err := c.API.ReservedIPs.Get(c.Context(), c.ReservedIP.String())
+	droplet, err := c.Cloud.Holder(c.Context(), c.ReservedIP.String())
 	c.must(err)
-	if ip.Droplet == nil {
-		return 0
-	}
-	return ip.Droplet.ID
+	return droplet
 }
 
 func (c *rig) wantHolder(want int) {

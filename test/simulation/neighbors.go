@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/digitalocean/godo"
 
@@ -99,6 +100,7 @@ func (n *neighbors) create() {
 	}
 	spare, _, err := w.API.ReservedIPs.Create(ctx, &godo.ReservedIPCreateRequest{Region: "nyc3"})
 	w.must(err)
+	time.Sleep(dosim.DefaultNotFoundFor) // a new address may get 404
 	resources := map[string]string{}
 	for _, path := range append(paths, "/v2/reserved_ips/"+spare.IP) {
 		resources[path] = n.read(path)

@@ -118,6 +118,10 @@ system containers with systemd, cloud-init and SSH, on a separate network.
 		"`/16` prefix for droplet addresses, such as 127.100; auto picks a free one")
 	f.IntSliceVar(&s.sim.EntryPorts, "entry-port", nil, "TCP `port` at which reserved IPv4 addresses forward to their droplets; repeatable")
 	f.DurationVar(&s.sim.MoveDelay, "move-delay", 0, "how long a reassigned reserved IP still routes to the previous droplet")
+	f.DurationVar(&s.sim.AssignLag, "assign-lag", dosim.DefaultAssignLag, "how long the API still shows a reserved IP's previous droplet")
+	f.DurationVar(&s.sim.NotFoundFor, "not-found-for", dosim.DefaultNotFoundFor, "how long one in three new or moved reserved IPs gets 404")
+	f.Uint64Var(&s.sim.Seed, "seed", 0, "`number` that decides which reserved IPs get 404")
+	f.BoolVar(&s.sim.ConsistentIPs, "consistent-ips", false, "show each change of a reserved IP immediately")
 	f.BoolVar(&s.sim.CutOnMove, "cut-on-move", false, "reset open connections when their reserved IP moves")
 	f.StringArrayVar(&s.behaviour, "behaviour", nil, "fault injection `rule` for droplets by image, size, region, tag or user data, as "+
 		"JSON for PUT /_sim/behaviours; repeatable")
