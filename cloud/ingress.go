@@ -20,7 +20,8 @@ type ReservedIP struct {
 type ReservedIPs interface {
 	// ReservedIPs returns all addresses of both families or an error, never a part.
 	ReservedIPs(ctx context.Context) ([]ReservedIP, error)
-	// ReservedIP returns one address. Errors: ErrNotFound.
+	// ReservedIP returns one address. Errors: ErrNotFound, also for a while after it was created or assigned: it is gone only if
+	// ReservedIPs lacks it too.
 	ReservedIP(ctx context.Context, address netip.Addr) (ReservedIP, error)
 	// Assign assigns an address to a droplet, taking it from any other. A caller that must
 	// be sure reads the address afterwards. Errors: ErrNotFound, *RefusedError, *BusyError,

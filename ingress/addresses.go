@@ -28,6 +28,8 @@ type plan struct {
 	events  []inventory.Event
 	with    *plan // goes into the same transaction
 	ip      address
+	// isStale means that the last read does not count: see showsPreviousHolder.
+	isStale bool
 }
 
 // assignment is the assignment as it will be, or nil.
@@ -67,7 +69,7 @@ func (q *plan) isUnassigned() bool {
 
 // isFresh says that the address was seen since the last call that could move it.
 func (q *plan) isFresh() bool {
-	return !q.ip.seen.sent.IsZero() && !q.ip.seen.sent.Before(q.ip.tried.ended)
+	return !q.ip.seen.sent.IsZero() && !q.ip.seen.sent.Before(q.ip.tried.ended) && !q.isStale
 }
 
 // isAt says that the address is at the droplet as far as is known.
@@ -101,6 +103,7 @@ func (p *addressPlanner) planAddresses() {
 	var all []*plan
 	for _, a := range slices.SortedFunc(maps.Keys(p.plans), netip.Addr.Compare) {
 		q := p.plans[a]
+		q.isStale = p.showsPreviousHolder(q)
 		switch {
 		case p.unread["ip/"+a.String()]:
 		case !wanted[a] && !p.lost:
@@ -165,6 +168,10 @@ const (
 	reasonNamedNode = "manual failover"
 	reasonAnyNode   = "manual failover to any node"
 )
+
+func isRequested(a *inventory.Assignment) bool {
+	return a.Reason == reasonNamedNode || a.Reason == reasonAnyNode
+}
 
 // applyManualFailover carries out what an operator asked for, when it can be.
 func (p *addressPlanner) applyManualFailover(q *plan) {
@@ -421,6 +428,9 @@ func (p *addressPlanner) listAddresses() {
 		next = p.now
 	case p.Facts.listFailures > 0:
 		next = p.Facts.listEnded.Add(max(time.Second, p.Settings.backoff(p.Facts.listFailures)))
+	case p.needsList():
+		next = p.now
+		class = cloud.Failover
 	}
 	if p.waitUntil(next) && p.spendCall(class) {
 		p.out.List = true

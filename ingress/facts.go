@@ -30,6 +30,7 @@ type Facts struct {
 	// excused is the result of Unreported.ServingNodes.
 	excused []string
 
+	hasInherited bool // see inheritMoves
 	addresses    map[netip.Addr]address
 	listing      bool
 	listed       time.Time         // when the last whole list was sent; zero before the first
@@ -71,6 +72,9 @@ type address struct {
 	getTried    time.Time
 	getFailures int
 	getError    string
+	// notFound is when the last get ended with 404. It is zero once one has found the address.
+	notFound time.Time
+	accepted acceptance
 	// requested is when this leader first saw an operator's request for the address. It is zero without one.
 	requested time.Time
 	// refused are nodes that the cloud refused the address lately.
@@ -89,6 +93,7 @@ func (ip *address) see(s sighting) {
 // The target stays known, because the address may still arrive there.
 func (ip *address) endMove(holder string) {
 	ip.tried.count = 0
+	ip.accepted.unconfirmedSince = time.Time{}
 	if _, wasRefused := ip.refused[holder]; wasRefused {
 		ip.refused = own(ip.refused)
 		delete(ip.refused, holder)
@@ -98,10 +103,10 @@ func (ip *address) endMove(holder string) {
 // sighting is what the cloud said of an address.
 type sighting struct {
 	sent    time.Time // the call; zero: it was never seen
-	sure    bool      // by the address's own call, not by a list that may lag
+	sure    bool      // by the address's own call, or by a list after that got a 404
 	droplet int64
 	locked  bool
-	missing bool // the account has no such address
+	missing bool // a list lacks it
 }
 
 // outcome of a call that changes something at the cloud.
@@ -113,6 +118,7 @@ const (
 	refused          // a definite no, because of what was asked
 	occupied         // a no for now: the droplet has a pending event
 	failed           // a definite no, for another reason
+	notFound         // a 404, which an address that exists gets too if it is new or has just moved
 )
 
 type attempt struct {
@@ -171,13 +177,21 @@ func (f *Facts) EndAssign(a Assign, r control.Answer[control.None]) {
 	ip.calling = false
 	ip.tried.ended = r.Ended
 	ip.tried.outcome, ip.tried.message = f.classify(r.Err)
-	if errors.Is(r.Err, cloud.ErrNotFound) && f.mayBeTooNew(r.Sent) {
-		ip.tried.outcome = unknown
+
+	isRejected := ip.tried.outcome == refused || ip.tried.outcome == occupied
+	switch {
+	case r.Err == nil:
+		ip.accepted.record(a.Droplet, r.Sent)
+	case isRejected && ip.accepted.isAwaited(a.Droplet, r.Sent): // the droplet may have the address from the earlier call
+		ip.tried.outcome = accepted
+		ip.tried.message = ""
+	case errors.Is(r.Err, cloud.ErrNotFound):
+		ip.tried.outcome = notFound
 	}
 	f.addresses[a.Address] = ip
 }
 
-// createLag is how long after a create the cloud may still not find a reserved IP or a DNS record.
+// createLag is how long after a create the cloud may still not find a DNS record.
 const createLag = time.Minute
 
 // mayBeTooNew says whether a 404 at a time may be about something that was created just before this term. The cloud's client knows that
@@ -199,9 +213,14 @@ func (f *Facts) EndGet(a netip.Addr, r control.Answer[cloud.ReservedIP]) {
 	ip.calling = false
 	switch {
 	case r.Err == nil:
+		ip.notFound = time.Time{}
 		ip.see(sighting{sent: r.Sent, sure: true, droplet: r.Value.Droplet, locked: r.Value.Locked})
+		ip.judgeAttempt()
 	case errors.Is(r.Err, cloud.ErrNotFound):
-		ip.see(sighting{sent: r.Sent, sure: true, missing: true})
+		ip.notFound = r.Ended
+		if ip.seen.missing && !ip.accepted.isRecent(r.Sent) {
+			ip.see(sighting{sent: r.Sent, sure: true, missing: true})
+		}
 	default:
 		_, ip.getError = f.classify(r.Err)
 		ip.getFailures++
@@ -209,15 +228,20 @@ func (f *Facts) EndGet(a netip.Addr, r control.Answer[cloud.ReservedIP]) {
 		return
 	}
 	ip.getFailures, ip.getError = 0, ""
-	if !ip.seen.missing && ip.seen.droplet == ip.tried.droplet {
+	f.addresses[a] = ip
+}
+
+// judgeAttempt ends the attempt if the last sighting shows its success, and records a refusal if there is no hope.
+func (ip *address) judgeAttempt() {
+	isThere := !ip.seen.missing && ip.seen.droplet == ip.tried.droplet
+	if isThere && !ip.accepted.contradicts(ip.seen.droplet, ip.seen.sent) {
 		ip.tried = attempt{ended: ip.tried.ended} // it is done; a repair counts from one again
 	}
 	if why := ip.tried.reasonToGiveUp(ip.seen); why != "" {
 		all := own(ip.refused)
-		all[ip.tried.node] = refusal{r.Sent, why, ip.tried.outcome != refused}
+		all[ip.tried.node] = refusal{ip.seen.sent, why, ip.tried.outcome != refused}
 		ip.refused = all
 	}
-	f.addresses[a] = ip
 }
 
 // StartList notes that a list of all reserved IPs is about to be sent.
@@ -249,14 +273,20 @@ func (f *Facts) EndList(r control.Answer[[]cloud.ReservedIP]) {
 }
 
 // noteAddress takes over what a list says unless something newer is known. What it
-// confirms stays as sure as it was.
+// confirms stays as sure as it was. While gets respond with 404, the list decides.
 func (f *Facts) noteAddress(a netip.Addr, s sighting) {
 	ip := f.addresses[a]
-	if s.sent.Before(ip.seen.sent) {
+	if s.sent.Before(ip.seen.sent) || s.missing && ip.accepted.isRecent(s.sent) {
 		return
 	}
 	s.sure = ip.seen.sure && ip.seen.droplet == s.droplet && ip.seen.missing == s.missing && !ip.seen.sent.Before(ip.tried.ended)
+	isAfterAssign := !ip.calling && !s.sent.Before(ip.tried.ended)
+	replacesGet := ip.notFound.After(ip.seen.sent) && isAfterAssign
+	s.sure = s.sure || replacesGet
 	ip.see(s)
+	if replacesGet {
+		ip.judgeAttempt()
+	}
 	f.addresses[a] = ip
 }
 

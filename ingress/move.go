@@ -10,6 +10,7 @@ import (
 	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/eligibility"
+	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -45,8 +46,10 @@ func (p *addressPlanner) evacuate(q *plan) {
 // isMoveObsolete reports whether an automatic move has failed so far, and the holder no longer needs to give up the address.
 func (p *addressPlanner) isMoveObsolete(q *plan) bool {
 	a := q.assignment()
-	isRequested := a.Reason == reasonNamedNode || a.Reason == reasonAnyNode
-	if isRequested || !a.Verified.IsZero() || !q.hasMoveFailed() {
+	if isRequested(a) || !a.Verified.IsZero() {
+		return false
+	}
+	if !q.hasMoveFailed() || p.isLagging(q) {
 		return false
 	}
 
@@ -75,6 +78,10 @@ func (p *addressPlanner) lateNode(q *plan) string {
 	if _, gaveUp := q.ip.refused[name]; !gaveUp || !q.assignment().Verified.IsZero() || name == q.assignment().Node || !q.isFresh() ||
 		!seen.sure || q.ip.calling ||
 		p.isPaused() || p.obstacle(q, name) != "" {
+		return ""
+	}
+	// The cloud has accepted the next move, so the read may only be catching up.
+	if q.ip.accepted.contradicts(seen.droplet, p.now) && q.refusal() == "" {
 		return ""
 	}
 	return name
@@ -143,6 +150,10 @@ func (p *addressPlanner) moveFromRefusedNode(q *plan, words string) {
 	if p.isPaused() {
 		return
 	}
+	// Clients are served whether or not the address has arrived.
+	if p.isLagging(q) && p.canKeep(q, p.nodes.nodeOfDroplet(q.ip.seen.droplet)) {
+		return
+	}
 	node := a.Node
 	if p.acceptExchange(q, words) {
 		return
@@ -152,8 +163,12 @@ func (p *addressPlanner) moveFromRefusedNode(q *plan, words string) {
 		p.recordFailure(q, words)
 		return
 	}
-	p.setNode(q, to, fmt.Sprintf("DigitalOcean rejected the assignment to %s: %s", node, words), false)
 	q.edit().Error = words
+	if words == notShown {
+		p.setNode(q, to, fmt.Sprintf("DigitalOcean does not show the assignment to %s after %s", node, giveUpAfter), false)
+		return
+	}
+	p.setNode(q, to, fmt.Sprintf("DigitalOcean rejected the assignment to %s: %s", node, words), false)
 	p.event(q, condition.IngressRefused, node, fmt.Sprintf("DigitalOcean rejected assigning %s to %s: %s", q.address, node, words))
 }
 
@@ -285,12 +300,18 @@ func (p *addressPlanner) reportMissing(q *plan) {
 }
 
 func (p *addressPlanner) reportFailing(q *plan, words string) {
+	if p.isLagging(q) {
+		return
+	}
 	p.addressCondition(q.address, "failing", condition.IngressFailing, q.assignment().Node,
 		fmt.Sprintf("%s cannot be assigned to %s (will retry): %s", q.address, q.assignment().Node, words))
 }
 
 // recordFailure reports why an address is not where it is to be, and puts it on record.
 func (p *addressPlanner) recordFailure(q *plan, words string) {
+	if p.isLagging(q) {
+		return
+	}
 	a := q.assignment()
 	p.reportFailing(q, words)
 	if a.Error != words {
@@ -314,8 +335,9 @@ func (p *addressPlanner) ensureAssigned(q *plan) {
 	}
 	seen := q.ip.seen
 	differs := q.isFresh() && (seen.missing || seen.droplet != a.Droplet)
+	mayHaveLeft := a.Verified.IsZero() && q.ip.accepted.contradicts(a.Droplet, p.now)
 	switch {
-	case q.isFresh() && !differs:
+	case q.isFresh() && !differs && !mayHaveLeft:
 		if a.Verified.IsZero() || a.Error != "" {
 			p.confirmAddress(q)
 		}
@@ -324,16 +346,21 @@ func (p *addressPlanner) ensureAssigned(q *plan) {
 			p.repairAddress(q)
 		} // if nothing is known, the next list shows it
 	case q.ip.tried.count == 0 || q.ip.tried.droplet != a.Droplet:
-		if differs && seen.missing {
-			p.reportMissing(q)
-			return
-		}
-		p.assignAddress(q)
+		p.beginAssign(q)
 	case !q.isFresh():
 		p.getAddress(q)
 	default:
 		p.retryAssign(q)
 	}
+}
+
+// beginAssign sends the first assign of a move, unless both a list and a get lack the address.
+func (p *addressPlanner) beginAssign(q *plan) {
+	if seen := q.ip.seen; q.isFresh() && seen.missing && seen.sure {
+		p.reportMissing(q)
+		return
+	}
+	p.assignAddress(q)
 }
 
 // confirmAddress records that the cloud shows the address at its holder.
@@ -398,13 +425,22 @@ func (p *addressPlanner) retryAssign(q *plan) {
 	if q.refusal() == "" && (tried.count > 1 || tried.outcome == refused || tried.outcome == failed) {
 		p.recordFailure(q, words)
 	}
-	pause := p.Settings.backoff(tried.count)
-	if tried.outcome == occupied || tried.outcome == unknown {
-		pause = min(pause, busyRetry)
-	}
-	if p.waitUntil(tried.ended.Add(pause)) {
+	if p.waitUntil(tried.ended.Add(p.retryPause(q))) {
 		p.assignAddress(q)
 	}
+}
+
+// retryPause returns how long after an assign it is repeated.
+func (p *addressPlanner) retryPause(q *plan) time.Duration {
+	tried := q.ip.tried
+	pause := p.Settings.backoff(tried.count)
+	switch {
+	case tried.outcome == notFound && p.isLagging(q):
+		return min(pause, notFoundRetry)
+	case tried.outcome == occupied, tried.outcome == unknown, tried.outcome == notFound:
+		return min(pause, busyRetry)
+	}
+	return pause
 }
 
 func (p *addressPlanner) assignAddress(q *plan) {
@@ -427,20 +463,31 @@ func (p *addressPlanner) getAddress(q *plan) {
 	ip := q.ip
 	var next time.Time
 	switch {
-	case ip.getTried.IsZero(), !ip.seen.sure && ip.getFailures == 0:
+	case ip.getTried.IsZero():
 	case ip.getFailures > 0:
 		next = ip.getTried.Add(p.Settings.backoff(ip.getFailures))
+		if ip.tried.count > 0 { // the next assign of a move waits for this read
+			next = timing.Sooner(next, ip.getTried.Add(longestReadPause))
+		}
 		if ip.getFailures > 2 {
 			p.addressCondition(q.address, "unseen", condition.IngressFailing, "",
 				fmt.Sprintf("cannot get the assignment of %s from DigitalOcean: %s", q.address, ip.getError))
 		}
-	case !ip.seen.sent.Before(ip.getTried):
-		next = ip.seen.sent.Add(control.Backoff(ip.gets, p.Settings.VerifyEvery, 5*time.Second))
-		if end := ip.tried.began.Add(giveUpAfter); ip.seen.sent.Before(end) && end.Before(next) {
-			next = end
-		}
+	case !ip.notFound.IsZero():
+		next = p.nextRead(ip, ip.getTried)
+	case ip.seen.sure && !ip.seen.sent.Before(ip.getTried):
+		next = p.nextRead(ip, ip.seen.sent)
 	}
 	if p.waitUntil(next) && p.spendCall(cloud.Failover) {
 		p.out.Gets = append(p.out.Gets, q.address)
 	}
+}
+
+// nextRead returns when to read an address again. One read is due just when the move may be given up.
+func (p *addressPlanner) nextRead(ip address, last time.Time) time.Time {
+	next := last.Add(control.Backoff(ip.gets, p.Settings.VerifyEvery, longestReadPause))
+	if end := ip.tried.began.Add(giveUpAfter); last.Before(end) && end.Before(next) {
+		return end
+	}
+	return next
 }

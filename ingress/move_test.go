@@ -23,13 +23,17 @@ func TestPlanRejectedManualFailover(t *testing.T) {
 	unmoved := cloud.ReservedIP{Address: ip7, Droplet: 13}
 	check(t, []test{
 		{"the holder keeps it", func(s *scene) { request(s, "lb-1"); s.tried(busy, unmoved) }, "203.0.113.7 at lb-3 (busy)"},
-		{"accepted without effect", func(s *scene) {
+		{"reads may still lag", func(s *scene) {
 			request(s, "lb-1")
 			s.triedFor(time.Minute, nil, unmoved)
+		}, "look 203.0.113.7"},
+		{"accepted without effect", func(s *scene) {
+			request(s, "lb-1")
+			s.triedFor(assignLag, nil, unmoved)
 		}, "203.0.113.7 at lb-3 (" + notShown + ")"},
 		{"it may still arrive", func(s *scene) {
 			request(s, "lb-1")
-			s.triedFor(time.Minute, nil, cloud.ReservedIP{Address: ip7, Droplet: 13, Locked: true})
+			s.triedFor(assignLag, nil, cloud.ReservedIP{Address: ip7, Droplet: 13, Locked: true})
 		}, "203.0.113.7 at lb-1 (" + notShown + "); look 203.0.113.7; note ip 203.0.113.7 failing"},
 		{"any node will do", func(s *scene) { request(s, inventory.AnyNode); s.tried(busy, unmoved) }, "203.0.113.7 at lb-2 (busy)"},
 		{"the holder has died", func(s *scene) {

@@ -16,6 +16,10 @@ func (f *Facts) Observe(s *inventory.State, now time.Time) {
 		return
 	}
 	f.nodes.Observe(s, now)
+	if !f.hasInherited {
+		f.inheritMoves(s, now)
+		f.hasInherited = true
+	}
 	f.observeMoves(s, now)
 	if v := s.Verify; v != nil && v.ID != f.verify {
 		f.verify, f.verifySeen = v.ID, now

@@ -18,6 +18,9 @@ const (
 // another one is to get it.
 const giveUpAfter = 20 * time.Second
 
+// longestReadPause bounds the pause between two reads of an address that is moving.
+const longestReadPause = 5 * time.Second
+
 // busyRetry bounds the pause before an address is assigned again while an event is
 // pending: it is without a holder meanwhile.
 const busyRetry = 10 * time.Second

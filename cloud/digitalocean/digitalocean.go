@@ -101,10 +101,9 @@ type Client struct {
 	scopes    scopeRecord
 	userData  func(inventory.UserDataSource) (string, error)
 
-	newDroplets  newResources[int64]
-	newRecords   newResources[int64]
-	newTags      newResources[string]
-	newAddresses newResources[netip.Addr] // other programs create them, so all of the latest list count as new
+	newDroplets newResources[int64]
+	newRecords  newResources[int64]
+	newTags     newResources[string]
 
 	mu     sync.Mutex
 	limits Limits

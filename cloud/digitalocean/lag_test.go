@@ -32,17 +32,14 @@ func TestNotFoundAfterCreate(t *testing.T) {
 	_, listErr := c.List(ctx)
 	_, _, domainErr := c.api.Domains.Create(ctx, &godo.DomainCreateRequest{Name: "example.com"})
 	record, recordErr := c.CreateRecord(ctx, "example.com", cloud.DNSRecord{Type: "A", Name: "www", Data: "192.0.2.1", TTL: 30})
-	_, _, reserveErr := c.api.ReservedIPs.Create(ctx, &godo.ReservedIPCreateRequest{Region: "nyc3"})
-	addresses, addressErr := c.ReservedIPs(ctx)
-	if err := errors.Join(err, listErr, domainErr, recordErr, reserveErr, addressErr, c.createTag(ctx, batchTag("k3q7"))); err != nil {
+	if err := errors.Join(err, listErr, domainErr, recordErr, c.createTag(ctx, batchTag("k3q7"))); err != nil {
 		t.Fatal(err)
 	}
 	_, getErr := c.Get(ctx, id)
-	_, addressErr = c.ReservedIP(ctx, addresses[0].Address)
 	for call, err := range map[string]error{
 		"Get": getErr, "Delete": c.Delete(ctx, id), "PowerOn": c.PowerOn(ctx, id),
 		"SetTTL": c.SetTTL(ctx, "example.com", record), "DeleteRecord": c.DeleteRecord(ctx, "example.com", record.ID),
-		"ReservedIP": addressErr, "Assign": c.Assign(ctx, addresses[0].Address, id), "UntagBatch": c.UntagBatch(ctx, "k3q7"),
+		"UntagBatch": c.UntagBatch(ctx, "k3q7"),
 	} {
 		if errors.Is(err, cloud.ErrNotFound) || !errors.Is(err, cloud.ErrAmbiguous) {
 			t.Errorf("%s: %v, want an unknown outcome", call, err)

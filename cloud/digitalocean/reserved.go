@@ -23,15 +23,7 @@ func (c *Client) ReservedIPs(ctx context.Context) ([]cloud.ReservedIP, error) {
 	if err != nil && !errors.Is(err, cloud.ErrNotFound) {
 		return nil, err
 	}
-
-	all := slices.Concat(v4, v6)
-	listed := map[netip.Addr]bool{}
-	for _, r := range all {
-		listed[r.Address] = true
-		c.newAddresses.add(r.Address)
-	}
-	c.newAddresses.observeList(listed)
-	return all, nil
+	return slices.Concat(v4, v6), nil
 }
 
 func (c *Client) reservedIPv4s(ctx context.Context) ([]cloud.ReservedIP, error) {
@@ -58,7 +50,7 @@ func listReserved(ctx context.Context, what string, byID bool, read pager[entry[
 func (c *Client) ReservedIP(ctx context.Context, address netip.Addr) (cloud.ReservedIP, error) {
 	address = address.Unmap()
 	found, err := c.reservedIP(ctx, address)
-	switch err := c.newAddresses.resolve(address, translate(err, true, "getting reserved IP %s", address)); {
+	switch err := translate(err, true, "getting reserved IP %s", address); {
 	case err != nil:
 		return cloud.ReservedIP{}, err
 	case found.Address != address:
@@ -95,7 +87,7 @@ func (c *Client) Assign(ctx context.Context, address netip.Addr, droplet int64) 
 	}
 	action, _, err := assign(ctx, address.String(), int(droplet))
 	if err != nil {
-		return c.newAddresses.resolve(address, asBusy(translate(err, true, "assigning reserved IP %s to droplet %d", address, droplet)))
+		return asBusy(translate(err, true, "assigning reserved IP %s to droplet %d", address, droplet))
 	}
 	if action == nil || action.Status == "errored" {
 		return fmt.Errorf("assigning reserved IP %s to droplet %d: %w: the action failed or is missing from the response",
