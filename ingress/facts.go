@@ -276,7 +276,8 @@ func (f *Facts) EndList(r control.Answer[[]cloud.ReservedIP]) {
 // confirms stays as sure as it was. While gets respond with 404, the list decides.
 func (f *Facts) noteAddress(a netip.Addr, s sighting) {
 	ip := f.addresses[a]
-	if s.sent.Before(ip.seen.sent) || s.missing && ip.accepted.isRecent(s.sent) {
+	mayBeHidden := s.missing && ip.accepted.isRecent(s.sent)
+	if s.sent.Before(ip.seen.sent) || mayBeHidden {
 		return
 	}
 	s.sure = ip.seen.sure && ip.seen.droplet == s.droplet && ip.seen.missing == s.missing && !ip.seen.sent.Before(ip.tried.ended)

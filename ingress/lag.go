@@ -58,9 +58,10 @@ func (f *Facts) inheritMoves(s *inventory.State, now time.Time) {
 
 // isLagging reports whether only the API's usual lag keeps the move in progress from being confirmed.
 func (p *addressPlanner) isLagging(q *plan) bool {
-	tried, last := q.ip.tried, q.ip.accepted
+	tried := q.ip.tried
+	last := q.ip.accepted
 	switch {
-	case last.contradicts(tried.droplet, p.now) && q.isAt(tried.droplet): // either read or record may be right
+	case last.contradicts(tried.droplet, p.now) && q.isAt(tried.droplet): // the read may be right
 		return true
 	case tried.outcome == notFound:
 		return last.isRecent(p.now)
@@ -70,7 +71,8 @@ func (p *addressPlanner) isLagging(q *plan) bool {
 
 // showsPreviousHolder reports whether the last read has gone back to the previous holder shortly after a move was confirmed.
 func (p *addressPlanner) showsPreviousHolder(q *plan) bool {
-	a, shown := q.was, q.ip.seen.droplet
+	a := q.was
+	shown := q.ip.seen.droplet
 	if a == nil || shown == 0 || shown == a.Droplet {
 		return false
 	}
@@ -83,7 +85,20 @@ func (p *addressPlanner) showsPreviousHolder(q *plan) bool {
 		return isRequested(a) && p.nodes.isOutside(shown)
 	}
 	member := p.State.Members.Get(a.From)
-	return p.nodes.nodeOfDroplet(shown) == a.From || member != nil && member.Droplet == shown
+	isItsDroplet := member != nil && member.Droplet == shown
+	return isItsDroplet || p.nodes.nodeOfDroplet(shown) == a.From
+}
+
+// repeatAssign assigns an address once more for each read that shows the previous holder, because someone may really have moved it back.
+// That changes nothing if the read is outdated. An address outside the cluster is left alone.
+func (p *addressPlanner) repeatAssign(q *plan) {
+	isNewRead := q.ip.seen.sent.After(q.ip.tried.ended)
+	if !isNewRead || q.ip.seen.locked {
+		return
+	}
+	if q.was.From != "" && !p.isPaused() {
+		p.assignAddress(q)
+	}
 }
 
 // needsList reports whether a get has responded with 404 since the last list, which only another list can explain.

@@ -54,7 +54,7 @@ func TestPlanPreviousHolderIsShown(t *testing.T) {
 		s.list(map[netip.Addr]int64{ip7: droplet})
 	}
 	check(t, []test{
-		{"after the previous leader's move", func(s *scene) { show(s, time.Minute, 12) }, ""},
+		{"after the previous leader's move", func(s *scene) { show(s, time.Minute, 12) }, "assign 203.0.113.7 to 11"},
 		{"long after it", func(s *scene) { show(s, assignLag, 12) }, "203.0.113.7 at lb-2"},
 		{"unassigned is no holder", func(s *scene) { show(s, time.Minute, 0) }, "203.0.113.7 at lb-1 (it was unassigned)"},
 		{"the droplet that an operator took it from", func(s *scene) {

@@ -341,6 +341,8 @@ func (p *addressPlanner) ensureAssigned(q *plan) {
 		if a.Verified.IsZero() || a.Error != "" {
 			p.confirmAddress(q)
 		}
+	case q.isStale:
+		p.repeatAssign(q)
 	case !a.Verified.IsZero():
 		if differs {
 			p.repairAddress(q)

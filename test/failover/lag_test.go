@@ -166,7 +166,8 @@ func TestStuckMoveTriesAnotherNodeDespiteNotFound(t *testing.T) {
 		s.inject(dosim.Fault{Path: addressPath + "/actions", Kind: dosim.FaultStuck, Count: 2})
 		s.hideAddress(100)
 		dead.PowerOff()
-		if took, most := s.awaitMoveFrom(dead), target+20*time.Second; took > most {
+		const most = target + 20*time.Second
+		if took := s.awaitMoveFrom(dead); took > most {
 			s.t.Errorf("the address moved after %s, want at most %s", took, most)
 		}
 	})
