@@ -62,7 +62,7 @@ const CallParameter = "call"
 func (s Streak) Condition(kind string) inventory.Condition {
 	return inventory.Condition{
 		Key: string(inventory.EventCloudUnavailable) + " " + kind, Type: inventory.EventCloudUnavailable,
-		Message:    "calls to DigitalOcean keep failing, and are retried: " + strings.TrimSuffix(s.Err().Error(), "."),
+		Message:    "calls to DigitalOcean fail, and are retried: " + strings.TrimSuffix(s.Err().Error(), "."),
 		Fix:        cloud.StatusPageFix,
 		Parameters: map[string]string{CallParameter: kind},
 	}

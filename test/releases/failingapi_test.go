@@ -122,7 +122,7 @@ func TestDownPoolNamesFailingCreates(t *testing.T) {
 				test.fault.Path = "/v2/droplets"
 				end := s.inject(test.fault)
 				s.check(s.DeleteDroplet(s.shopDroplets()[0].ID))
-				time.Sleep(6 * time.Minute)
+				time.Sleep(4 * time.Minute)
 				output, _ := s.try("status")
 				s.wantMatch("status", output, `critical.*shop.*`+test.want)
 

@@ -1,10 +1,16 @@
 package capacity
 
 import (
+	"time"
+
 	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/fleet/internal/draft"
 	"github.com/doproxy/doproxy/inventory"
 )
+
+// overdueAfter is when a single failure is reported. No second one comes while lists cannot show that the first had no effect, as for
+// five minutes after a cluster has lost its last droplet.
+const overdueAfter = 2 * time.Minute
 
 // awaitRetry schedules a plan for the end of a droplet's backoff after failed create calls. It returns false if it has none.
 func (gr *grower) awaitRetry(m *draft.Droplet) bool {
@@ -21,7 +27,10 @@ func (gr *grower) reportFailingCreates() {
 			longest = streak
 		}
 	}
-	if !longest.IsLasting() {
+	if longest.Failures == 0 {
+		return
+	}
+	if !longest.IsLasting() && gr.notes.WaitUntil(longest.Ended.Add(overdueAfter)) {
 		return
 	}
 

@@ -5987,10 +5987,9 @@ type Limits struct {
 	// In millionths of a US dollar.
 	// Values: $0.00 to $1000000.00. Default: no limit.
 	CostHourlyMicros int64 `protobuf:"varint,2,opt,name=cost_hourly_micros,json=costHourlyMicros,proto3" json:"cost_hourly_micros,omitempty"`
-	// Maximum droplet creates in any hour, including failed ones but excluding deleted pools. A retry
-	// after no response counts again, because the first request may have succeeded. Omitting it keeps
-	// the current value. The default is at least twice the droplets that the cluster has when it gets
-	// this limit.
+	// Maximum droplet creates in any hour, excluding deleted pools. A droplet counts once, however
+	// often its create is retried. Omitting it keeps the current value. The default is at least twice
+	// the droplets that the cluster has when it gets this limit.
 	// Values: 1 to 1000000, or 0 for no limit. Default: 100.
 	CreatesHourly *int32 `protobuf:"varint,3,opt,name=creates_hourly,json=createsHourly,proto3,oneof" json:"creates_hourly,omitempty"`
 	// Maximum percentage of a pool being removed concurrently. One droplet is always allowed.
