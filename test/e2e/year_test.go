@@ -157,7 +157,7 @@ func (y *year) useEarlierFiles() {
 	y.pipeline.try("doproxy apply -f pools.yml --yes --timeout 30m") // it is denied once its routes are outdated
 	y.wantStored("the pipeline's apply", before)
 
-	y.wantIn(y.typed("doproxy rollback web --with-secrets --dry-run"), "brings back an earlier version of secret PASSWORD")
+	y.checkOutput(y.typed("doproxy rollback web --with-secrets --dry-run"), "brings back", "an earlier version of secret PASSWORD")
 }
 
 // moveSecretToEnv moves TEXT, and then gives it a new value. The first release also makes the application check its host name.
