@@ -15,7 +15,7 @@ type Uplink struct {
 	HasHandedOver bool `json:"handed_over,omitempty"`
 }
 
-// APIReach is the result of a node's last test requests to DigitalOcean's API. Any HTTP status is a response.
+// APIReach is the result of a node's last test requests to DigitalOcean's API. Only the API's own responses count, with any status.
 type APIReach string
 
 // The results. The empty one is unknown.

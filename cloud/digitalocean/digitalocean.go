@@ -52,7 +52,8 @@ type Options struct {
 	Budget *cloud.Budget
 	// OnRequest is called after each request that was sent, from the goroutine that sent it; nil: nobody wants to know.
 	OnRequest func(Request)
-	// OnStall is called when a request has had no response for two seconds, or has failed without one. It may be nil, and must not block.
+	// OnStall is called when a request has had no response for two seconds, has failed without one, or has got one that is not the API's.
+	// It may be nil, and must not block.
 	OnStall func()
 	// WaitThrottled is called before a request is sent while the Retry-After of an earlier 429 has not passed. It returns nil once it has
 	// waited until that time, and the rejected request is sent again. With nil, a 429 is returned as cloud.ErrThrottled.
@@ -148,7 +149,9 @@ func New(o Options) (*Client, error) {
 	if o.OnStall != nil {
 		next = stallTransport{next, o.OnStall}
 	}
-	next = &transport{next: next, token: o.Token, observe: c.setLimits, budget: o.Budget, scopes: &c.scopes, report: o.OnRequest}
+	next = &transport{
+		next: next, token: o.Token, observe: c.setLimits, budget: o.Budget, scopes: &c.scopes, report: o.OnRequest, onStall: o.OnStall,
+	}
 	if o.WaitThrottled != nil {
 		next = &throttleTransport{next: next, wait: o.WaitThrottled}
 	}

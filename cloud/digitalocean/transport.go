@@ -24,6 +24,7 @@ type transport struct {
 	budget  *cloud.Budget // may be nil
 	scopes  *scopeRecord
 	report  func(Request) // may be nil
+	onStall func()        // may be nil
 }
 
 // errToken means that the request was not sent, because there is no token.
@@ -62,6 +63,9 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	if bytes.Contains(body, []byte(token)) {
 		body = bytes.ReplaceAll(body, []byte(token), []byte(hidden))
+	}
+	if t.onStall != nil && !isFromAPI(resp.StatusCode, body) {
+		t.onStall()
 	}
 	switch {
 	case resp.StatusCode >= 300:

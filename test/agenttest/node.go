@@ -180,7 +180,7 @@ func (n *Node) runAgent(ctx context.Context, b Binary, store *inventorytest.Memo
 	o := agent.Options{
 		Config: n.config, Version: b.Version, Logger: c.logger.With("node", n.Name),
 		Store: connection{store, &n.held, c.options.StoreLatency > 0}, Registry: c.Registry,
-		Cloud:     outbound{n.lacksAPI, observed{n, c.client}},
+		Cloud:     outbound{n.lacksAPI, observed{n, cloudflare{n.public.isAPIBlocked.Load, c.client}}},
 		Authority: ca, Locator: ca, Resolver: c.options.Resolver,
 		API: []net.Listener{auth.AsPeer(api, auth.SocketPeer{})}, HTTP: localListener{health},
 		Peer: peers, PeerAddress: peerAddress, DialPeer: n.dialPeer, DialPublic: n.dialPublic,

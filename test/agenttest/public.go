@@ -5,17 +5,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/netip"
+	"strings"
 	"sync/atomic"
 	"syscall"
 )
 
-// publicNetwork has the faults of a node's public network. Each drops packets silently.
+// publicNetwork has the faults of a node's public network. All but isAPIBlocked drop packets silently.
 type publicNetwork struct {
 	isCut        atomic.Bool
 	isAPICut     atomic.Bool
+	isAPIBlocked atomic.Bool
 	isFirewalled atomic.Bool
 	isPoweredOff atomic.Bool
 	pings        atomic.Int64
@@ -28,6 +31,9 @@ func (n *Node) CutPublic(isCut bool) { n.public.isCut.Store(isCut) }
 
 // CutAPI cuts or restores only the node's route to DigitalOcean's API.
 func (n *Node) CutAPI(isCut bool) { n.public.isAPICut.Store(isCut) }
+
+// BlockAPI makes Cloudflare, in front of DigitalOcean's API, respond to this node with an HTML page, or ends that.
+func (n *Node) BlockAPI(isBlocked bool) { n.public.isAPIBlocked.Store(isBlocked) }
 
 // SetFirewalled closes or opens the node's public address to the other nodes. Clients still connect.
 func (n *Node) SetFirewalled(isClosed bool) { n.public.isFirewalled.Store(isClosed) }
@@ -65,6 +71,25 @@ func (o outbound) RoundTrip(r *http.Request) (*http.Response, error) {
 		_ = r.Body.Close()
 	}
 	return nil, drop(r.Context())
+}
+
+// cloudflare stands between a node and DigitalOcean's API.
+type cloudflare struct {
+	isBlocked func() bool
+	next      http.RoundTripper
+}
+
+func (c cloudflare) RoundTrip(r *http.Request) (*http.Response, error) {
+	if !c.isBlocked() {
+		return c.next.RoundTrip(r)
+	}
+	if r.Body != nil {
+		_ = r.Body.Close()
+	}
+	return &http.Response{
+		Request: r, StatusCode: http.StatusForbidden, Header: http.Header{"Content-Type": {"text/html"}},
+		Body: io.NopCloser(strings.NewReader("<html>Sorry, you have been blocked</html>")),
+	}, nil
 }
 
 func (p *publicNetwork) dropsPeers() bool {
