@@ -286,7 +286,7 @@ func TestTemplateThatEndsHAProxy(t *testing.T) {
 	r.apply()
 	r.answers("www-1")
 	root := filepath.Join(r.dir, "empty")
-	write(edited("defaults\n", "    chroot "+root+"\ndefaults\n"))
+	write(edited("\nglobal\n", "\nglobal\n    chroot "+root+"\n"))
 	began := time.Now()
 	if err := r.sync.Reload(t.Context()); err == nil || !strings.Contains(err.Error(), root) {
 		t.Fatalf("a reload with it: %v", err)

@@ -21,7 +21,7 @@ type section struct {
 // and 12). A word that is not here is a keyword of the section that it stands in.
 var SectionKinds = []string{
 	"global", "defaults", "frontend", "backend", "listen", "peers", "resolvers", "mailers", "userlist", "ring",
-	"log-forward", "log-profile", "cache", "program", "http-errors", "fcgi-app", "crt-store", "traces", "acme",
+	"log-forward", "log-profile", "cache", "program", "http-errors", "fcgi-app", "crt-store", "traces", "acme", "http-hardening",
 }
 
 // parseSections reads a configuration file. Lines of the preprocessor (.if and
