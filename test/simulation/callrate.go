@@ -18,6 +18,7 @@ const (
 	callsPerEvent   = 10
 	callsPerLeader  = 25 // a new one reads everything
 	callsForOrders  = 20 // DNS challenges, while certificates are being ordered
+	callsForRetries = 10 // of work that a lasting failure has delayed, such as the check of the token's scopes
 	// workLife is for how long a piece of work raises the bound.
 	workLife = 2 * time.Minute
 )

@@ -36,6 +36,7 @@ var features = []feature{
 	{"ageing", 6, startAgeing},
 	{"networks", 3, startNetworks},
 	{"restarts", 5, startRestarts},
+	{"badday", 3, startBadDay},
 	{"kept", 0, startKeptChecks},
 	{"purchases", 0, startPurchaseBound},
 	{"calls", 0, startCallBound},

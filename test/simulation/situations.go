@@ -37,6 +37,7 @@ const (
 	StaleDiagnosis        Situation = "a leader begins with a report of a network fault that has ended"
 	SlowRestart           Situation = "the holder keeps the reserved IP through a slow restart"
 	DeathDuringRestart    Situation = "the holder dies during its restart and loses the reserved IP"
+	BlockedLeader         Situation = "a leader that Cloudflare blocks hands over"
 )
 
 // noteSituations records the situations that no check has to model. w.mu is held.
