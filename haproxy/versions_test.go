@@ -90,10 +90,11 @@ func TestLengthFetchesWorkInHTTP(t *testing.T) {
 		return n
 	}
 	if got := number(1) - number(2); got != bodySize {
-		t.Errorf("req.len no longer gives the size of the headers, so rejected uploads are misjudged: got a body of %d bytes, want %d, in %s",
+		t.Errorf("req.len no longer gives the headers' size, so rejected uploads are misjudged: got a body of %d bytes, want %d, in %s",
 			got, bodySize, found[0])
 	}
-	if got, want := number(3), number(4); got != want {
+	want := number(4)
+	if got := number(3); got != want {
 		t.Errorf("res.len no longer gives the size of a response, so cut responses are misjudged: got %d bytes, want %d, in %s",
 			got, want, found[0])
 	}

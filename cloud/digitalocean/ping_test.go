@@ -63,7 +63,8 @@ func TestForeignResponseIsAStall(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { // no time passes, so only the response can be a stall
 				var hasStalled atomic.Bool
 				client, err := digitalocean.New(digitalocean.Options{
-					Token: digitalocean.StaticToken("secret"), Cluster: "test", Transport: response, OnStall: func() { hasStalled.Store(true) },
+					Token: digitalocean.StaticToken("secret"), Cluster: "test", Transport: response,
+					OnStall: func() { hasStalled.Store(true) },
 				})
 				if err != nil {
 					t.Fatal(err)
