@@ -83,9 +83,18 @@ func drawFailure(random *rand.Rand) dosim.Fault {
 	return failures[random.IntN(len(failures))]
 }
 
+// drawLength returns how long the calls fail. Only creates need so long that their retries could use up limits.creates_hourly.
+func (c callKind) drawLength(random *rand.Rand) time.Duration {
+	spread := 6
+	if c.method == http.MethodPost && c.path == "/v2/droplets" {
+		spread = 24
+	}
+	return time.Duration(2+random.IntN(spread)) * time.Minute
+}
+
 func (c callKind) keepFailing(w *world) (string, func()) {
 	f := drawFailure(w.random)
-	d := time.Duration(2+w.random.IntN(24)) * time.Minute
+	d := c.drawLength(w.random)
 	f.Method = c.method
 	f.Path = c.path
 	calls := fmt.Sprintf("calls %s %s", cmp.Or(c.method, "*"), cmp.Or(c.path, "*"))
