@@ -125,6 +125,7 @@ func (w *world) happens(what string) error {
 func newWorld(t *testing.T, o dosim.Options) *world {
 	t.Helper()
 	o.WithdrawnImages = append(o.WithdrawnImages, "debian-12-x64")
+	o.AssignLag = cmp.Or(o.AssignLag, time.Nanosecond) // the default is longer than this world's settle time
 	sim, err := dosim.New(o)
 	if err != nil {
 		t.Fatal(err)
