@@ -53,6 +53,8 @@ type record struct {
 	// Reserves says that a reserved IP was asked for, for the founder, and ReservedIP which one it is.
 	Reserves   bool       `json:"reserves,omitempty"`
 	ReservedIP netip.Addr `json:"reserved_ip,omitzero"`
+	// IPRequested is when the last request for that address was sent.
+	IPRequested time.Time `json:"ip_requested,omitzero"`
 
 	// Began is when the first load balancer was created, by DigitalOcean's clock.
 	Began    time.Time                 `json:"began,omitzero"`

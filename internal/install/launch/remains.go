@@ -52,6 +52,10 @@ func (r *remains) isEmpty() bool {
 // findRemains finds what launch has made, from the record and from the account alone. member is a load balancer that answers for the
 // cluster, or nil.
 func (u *undoer) findRemains(ctx context.Context, deletesPools bool) (*remains, *provision.Remote, error) {
+	if err := u.account.confirmReservation(ctx); err != nil {
+		return nil, nil, err
+	}
+
 	r, known := &remains{}, u.folder.read()
 	for name, m := range known.Machines {
 		if !m.Requested.IsZero() && m.Droplet == 0 {

@@ -134,6 +134,9 @@ func (a *resources) reserveIP(ctx context.Context, founder int64) error {
 			return err
 		}
 
+		if err := a.folder.change(func(r *record) { r.IPRequested = time.Now() }); err != nil {
+			return err
+		}
 		address, err = a.Reserve(ctx, founder)
 		if mayExist && cloud.IsRefused(err, http.StatusUnprocessableEntity) { // lists show an address's holder late
 			return laggingError{err}
@@ -147,6 +150,35 @@ func (a *resources) reserveIP(ctx context.Context, founder int64) error {
 	}
 	a.steps.Done(place, address.String())
 	return a.folder.change(func(r *record) { r.ReservedIP = address })
+}
+
+// confirmReservation records the address of a reservation whose response was lost. Only its holder identifies it, so this must precede
+// the founder's deletion.
+func (a *resources) confirmReservation(ctx context.Context) error {
+	known := a.folder.read()
+	if known.IPRequested.IsZero() || known.ReservedIP.IsValid() {
+		return nil
+	}
+	a.console.Noticef("checking whether the unconfirmed request for a reserved IP succeeded")
+
+	founder := a.folder.machine(known.Founder).Droplet
+	deadline := known.IPRequested.Add(a.settle * 3 / 2) // lists may take 90 s to show a holder
+	for {
+		isLastTry := time.Now().After(deadline)
+		address, err := a.heldBy(ctx, founder)
+		if err != nil {
+			return err
+		}
+		if address.IsValid() {
+			return a.folder.change(func(r *record) { r.ReservedIP = address })
+		}
+		if isLastTry {
+			return nil
+		}
+		if err := a.pause(ctx); err != nil {
+			return err
+		}
+	}
 }
 
 // laggingError is a rejection that is worth a retry, because it may be due to an earlier request that reads do not show yet.
