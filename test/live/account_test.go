@@ -53,7 +53,10 @@ func (a account) send(ctx context.Context, method, path string, body object, int
 	if err != nil {
 		return nil, err
 	}
-	request.Header = http.Header{"Authorization": {"Bearer " + a.token}, "Content-Type": {"application/json"}}
+	request.Header = http.Header{"Content-Type": {"application/json"}}
+	if a.token != "" {
+		request.Header.Set("Authorization", "Bearer "+a.token)
+	}
 	response, err := newClient(30 * time.Second).Do(request)
 	if err != nil {
 		return nil, err

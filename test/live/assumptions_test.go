@@ -23,7 +23,11 @@ var untested = []string{
 	"More than 250 requests a minute get 429 with Retry-After",
 	"A sold-out size or a full account gets 422, with a known message",
 	"Deleting by tag deletes exactly the droplets that are listed for it",
-	"A droplet has at most one reserved IP of each family, and reserved IPv6 addresses move like IPv4 ones",
+	"A droplet has at most one reserved IPv6 address, which moves like an IPv4 one",
+	"A create that gets 500 may or may not have created the droplet",
+	"A locked account has the status locked, and cannot create droplets",
+	"The token of `doctl auth login` starts with doo_v1_, and is short-lived",
+	"Cloudflare's block page is not a JSON error with an id",
 	"DNS records, projects and snapshots behave as documented",
 	"The documented token scopes suffice (a passed run shows this if its token had no others)",
 }

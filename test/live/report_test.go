@@ -20,6 +20,7 @@ type result struct {
 	check
 	verdict, detail string
 	took            time.Duration
+	isInapplicable  bool
 }
 
 // credentials matches the tokens of DigitalOcean and doproxy, and PEM blocks.
@@ -37,7 +38,7 @@ func (r *run) redact(text string) string {
 // writeReport prints and saves the report, and reports whether every check held.
 func (r *run) writeReport() bool {
 	has := func(verdict string) bool {
-		return slices.ContainsFunc(r.results, func(row result) bool { return row.verdict == verdict })
+		return slices.ContainsFunc(r.results, func(row result) bool { return row.verdict == verdict && !row.isInapplicable })
 	}
 	title, outcome, target, path := "Acceptance test", "passed", "DigitalOcean", r.home()+".md"
 	if has(failed) {

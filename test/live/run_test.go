@@ -24,6 +24,7 @@ type run struct {
 	name     string     // of the cluster and its pool; random, so that it identifies the run's resources
 	before   []resource // the account before the run
 	results  []result
+	detail   string // what the current check has measured, for its row
 
 	address string       // the reserved IP
 	victim  godo.Droplet // the load balancer that is powered off, and later replaced
@@ -49,6 +50,11 @@ type check struct {
 	test func(context.Context) error
 }
 
+// inapplicableError says why a check makes no sense for this account or token. The run can still pass.
+type inapplicableError string
+
+func (e inapplicableError) Error() string { return string(e) }
+
 // execute runs all checks, cleans up and writes the report. It reports whether everything held.
 func (r *run) execute(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeoutCause(ctx, runTime, errors.New("the run's time limit was reached"))
@@ -72,16 +78,23 @@ func (r *run) execute(ctx context.Context) bool {
 
 // record runs a check unless ctx has ended, and reports whether it held.
 func (r *run) record(ctx context.Context, c check) bool {
+	r.detail = ""
 	began, err := time.Now(), ctx.Err()
 	if err == nil {
 		fmt.Println("==>", c.text)
 		err = c.try(ctx)
 	}
-	row := result{check: c, verdict: held, took: time.Since(began)}
-	if err != nil && ctx.Err() != nil {
+	row := result{check: c, verdict: held, detail: r.detail, took: time.Since(began)}
+	_, row.isInapplicable = errors.AsType[inapplicableError](err)
+	switch {
+	case row.isInapplicable:
+		row.verdict = notChecked
+		row.detail = err.Error()
+	case err != nil && ctx.Err() != nil:
 		row.verdict, row.detail = notChecked, context.Cause(ctx).Error()
-	} else if err != nil {
-		row.verdict, row.detail = failed, err.Error()
+	case err != nil:
+		row.verdict = failed
+		row.detail = strings.TrimSpace(err.Error() + "\n" + r.detail)
 		fmt.Println("    FAILED:", r.redact(row.detail))
 	}
 	r.results = append(r.results, row)

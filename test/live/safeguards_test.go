@@ -42,9 +42,11 @@ type rig struct {
 	output string
 }
 
-func newRig(t *testing.T) *rig {
+func newRig(t *testing.T) *rig { return newRigWith(t, dosim.Options{RateLimitHour: 5000}) }
+
+func newRigWith(t *testing.T, o dosim.Options) *rig {
 	g := &rig{t: t, dir: t.TempDir()}
-	sim, err := dosim.New(dosim.Options{RateLimitHour: 5000})
+	sim, err := dosim.New(o)
 	g.must(err)
 	handler := sim.Handler()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

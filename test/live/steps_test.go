@@ -21,8 +21,11 @@ const patience = 5 * time.Minute
 // checks returns the test, in order.
 func (r *run) checks() []check {
 	noneLost := func(context.Context) error { return r.lost }
-	return []check{
+	all := []check{
 		{assumption, "An invalid token gets 401", r.checkInvalidToken},
+		{assumption, "A request without a token gets a JSON error with an id", r.checkErrorBody},
+		{assumption, "A personal access token starts with dop_v1_", r.checkTokenPrefix},
+		{assumption, "A usable account has the status active or warning, and a verified email address", r.checkStanding},
 		{assumption, "Responses have RateLimit headers, and allow at least 5,000 requests an hour", r.checkRateLimit},
 		{assumption, "A size's monthly price is 672 times its hourly price", r.checkPrice},
 		{assumption, "The account reports its droplet and reserved IP limits, which are at least 3", r.checkLimits},
@@ -61,6 +64,7 @@ func (r *run) checks() []check {
 		{assumption, "A droplet with monitoring has CPU, memory and load metrics", r.checkMetrics(r.poolTag(), true)},
 		{assumption, "A droplet without monitoring has none", r.checkMetrics(r.balancerTag(), false)},
 	}
+	return append(all, (&move{run: r, limit: assignmentLag}).checks()...)
 }
 
 func (r *run) launch(ctx context.Context) error {
@@ -160,7 +164,8 @@ func (r *run) holder(ctx context.Context) (godo.Droplet, error) {
 	var body struct {
 		IP struct{ Droplet godo.Droplet } `json:"reserved_ip"`
 	}
-	if err := r.account.get(ctx, "reserved_ips/"+r.address, &body); err != nil {
+	read := func() error { return r.account.get(ctx, "reserved_ips/"+r.address, &body) }
+	if err := await(ctx, assignmentLag, read); err != nil { // a new or moved address may get 404
 		return godo.Droplet{}, err
 	}
 	return body.IP.Droplet, expect(strings.HasPrefix(body.IP.Droplet.Name, r.name), "no load balancer has the reserved IP")
