@@ -60,7 +60,7 @@ func (p *pass) reportUnreachablePools(name string, st nodeStatus) {
 
 func (p *pass) reportNoAPI(name string) {
 	message := fmt.Sprintf("DigitalOcean's API does not respond to %s, but does to other nodes", name)
-	fix := "check its DNS resolver and its outbound firewall rules"
+	fix := "check its DNS resolver, its outbound firewall rules, and whether Cloudflare or a proxy blocks it"
 	if name == p.State.Leader.Name {
 		message += ": scaling and failover are suspended while it leads"
 		fix += "; to elect another leader now, run `doproxy node restart " + name + "`"

@@ -10,6 +10,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/cloud/digitalocean"
+	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
@@ -25,27 +26,45 @@ const (
 	scopesDelay = 15 * time.Second
 	// scopesCalls is the most API calls that one check takes.
 	scopesCalls = 10
+	// A failed check is repeated after a backoff between these, because each takes several calls.
+	scopesRetryMin, scopesRetryMax = time.Minute, 15 * time.Minute
 )
+
+// scopeCheck is the state of the one check that each token gets.
+type scopeCheck struct {
+	due      time.Time // zero once it has succeeded
+	failures int
+	excess   []string
+}
+
+func (c *scopeCheck) isDue() bool { return !c.due.IsZero() && !time.Now().Before(c.due) }
+
+func (c *scopeCheck) record(excess []string, err error) {
+	if err == nil {
+		*c = scopeCheck{excess: excess}
+		return
+	}
+	c.failures++
+	c.due = time.Now().Add(control.Backoff(c.failures, scopesRetryMin, scopesRetryMax))
+}
 
 // watchScopes reports, for as long as this node leads, which scopes its DigitalOcean token lacks,
 // which ones it has beyond need, and whether it is short-lived.
 func (a *agent) watchScopes(ctx context.Context, api *digitalocean.Client) {
 	defer a.reporter.SetConditions(node.SourceToken)
 	since := timing.Stamp(a.o.Now())
-	var excess []string
-	began := time.Now()
-	for isChecked, token := false, a.token.current(); ; {
+	first := time.Now().Add(scopesDelay)
+	check := scopeCheck{due: first}
+	for token := a.token.current(); ; {
 		if current := a.token.current(); current != token {
 			api.ForgetScopes()
-			isChecked, token = false, current
+			token = current
+			check = scopeCheck{due: first}
 		}
-		if !isChecked && time.Since(began) >= scopesDelay && a.budget.Allowances(time.Now())[cloud.Poll].N >= scopesCalls {
-			var err error
-			if excess, err = api.CheckScopes(ctx, usedFeatures(a.mirror.State())...); err == nil {
-				isChecked = true
-			}
+		if check.isDue() && a.budget.Allowances(time.Now())[cloud.Poll].N >= scopesCalls {
+			check.record(api.CheckScopes(ctx, usedFeatures(a.mirror.State())...))
 		}
-		conditions := scopeConditions(a.cfg.Node, since, api.MissingScopes(), excess)
+		conditions := scopeConditions(a.cfg.Node, since, api.MissingScopes(), check.excess)
 		if secret.IsOAuthToken(token) {
 			conditions = append(conditions, shortLivedCondition(a.cfg.Node, since))
 		}

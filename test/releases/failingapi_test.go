@@ -177,3 +177,20 @@ func TestDeployNamesARevokedTokenAfterARestart(t *testing.T) {
 		s.wantMatch("rollout status", output, "token")
 	})
 }
+
+func TestFailingScopeCheckBacksOff(t *testing.T) {
+	run(t, shop("min: 1"), func(s site) {
+		s.failCalls(http.MethodGet, "/v2/sizes", dosim.Before)
+		s.Nodes[0].TryRestart()
+		time.Sleep(30 * time.Minute)
+		before, err := s.Cloud.Calls(s.Context())
+		s.check(err)
+
+		time.Sleep(30 * time.Minute)
+		after, err := s.Cloud.Calls(s.Context())
+		s.check(err)
+		if got := after.Total - before.Total; got > 300 {
+			s.t.Errorf("got %d calls in 30 minutes, want at most 300", got)
+		}
+	})
+}

@@ -51,7 +51,7 @@ func Run(t *testing.T, o Options) map[Situation]bool {
 	options := agenttest.Options{
 		ReservedIP: random.IntN(2) == 0, StoreLatency: time.Duration(100+random.IntN(400)) * time.Microsecond,
 		Cloud: dosim.Options{BootDelay: 20 * time.Second, AppDelay: 5 * time.Second, DeleteDelay: 2 * time.Second,
-			ListLag: lag(), DeleteLag: lag(), TagLag: lag()},
+			ListLag: lag(), DeleteLag: lag(), TagLag: lag(), Seed: o.Seed},
 		Configure: w.configure,
 		OnCall:    func(c *agenttest.Cluster, n *agenttest.Node, r *http.Request) { w.onCall(w.withAwaited(c), n, r) },
 	}

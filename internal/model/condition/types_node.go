@@ -85,7 +85,7 @@ var nodeTypes = []Entry{
 	{
 		Type: NodeNoAPI, Kind: Condition, Severity: Warning,
 		Meaning: "DigitalOcean's API does not respond to a node, but does to others. It keeps its traffic, and stops leading.",
-		Fix:     "Check its DNS resolver and its outbound firewall rules.",
+		Fix:     "Check its DNS resolver, its outbound firewall rules, and whether Cloudflare or a proxy blocks it.",
 		Guide:   Guide{Links: []Link{ToNodes}},
 	},
 	{
