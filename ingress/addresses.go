@@ -129,6 +129,7 @@ func (p *addressPlanner) planAddresses() {
 	}
 	for _, q := range all {
 		p.ensureAssigned(q)
+		p.probeArrival(q)
 	}
 	p.emitAddresses()
 }

@@ -1,7 +1,9 @@
 package ingress
 
 import (
+	"context"
 	"errors"
+	"net/netip"
 	"time"
 
 	"github.com/doproxy/doproxy/cloud"
@@ -18,6 +20,8 @@ type Options struct {
 	Settings Settings
 	// Unreported may be nil.
 	Unreported Unreported
+	// HasMoved tests whether connections to an address reach another node than the one that it was on. It may be nil.
+	HasMoved func(ctx context.Context, st *inventory.State, address netip.Addr, from, to string) bool
 }
 
 // Unreported knows the nodes whose reports are missing because of the store. Its methods must not block.
@@ -81,7 +85,7 @@ func (c *controller) plan(v control.View) control.Plan {
 	c.facts.Prune(v.State)
 	c.facts.Observe(v.State, v.Now)
 	d := c.decide(Input{Now: v.Now, Settings: c.Settings, UID: c.UID, State: v.State, Facts: c.facts, Budget: v.Budget, shares: v.Shares})
-	plan := control.Plan{Calls: c.calls(d), Next: d.Next}
+	plan := control.Plan{Calls: append(c.calls(d), c.probeCalls(v, d.Probes)...), Next: d.Next}
 	for _, g := range d.Groups {
 		group := control.Group{Events: g.Events}
 		for _, w := range g.Writes {

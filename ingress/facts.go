@@ -75,6 +75,7 @@ type address struct {
 	// notFound is when the last get ended with 404. It is zero once one has found the address.
 	notFound time.Time
 	accepted acceptance
+	arrival  arrival
 	// requested is when this leader first saw an operator's request for the address. It is zero without one.
 	requested time.Time
 	// refused are nodes that the cloud refused the address lately.

@@ -29,6 +29,7 @@ type Decision struct {
 	Groups  []Group
 	Assigns []Assign
 	Gets    []netip.Addr // reserved IPs to ask for
+	Probes  []Move       // moves to test
 	List    bool         // list all reserved IPs
 	Names   []Name       // names whose records to list
 	Deletes []Change     // DNS records to delete

@@ -150,8 +150,8 @@ func (p *addressPlanner) moveFromRefusedNode(q *plan, words string) {
 	if p.isPaused() {
 		return
 	}
-	// Clients are served whether or not the address has arrived.
-	if p.isLagging(q) && p.canKeep(q, p.nodes.nodeOfDroplet(q.ip.seen.droplet)) {
+	areClientsServed := p.hasArrived(q) || p.canKeep(q, p.nodes.nodeOfDroplet(q.ip.seen.droplet))
+	if p.isLagging(q) && areClientsServed {
 		return
 	}
 	node := a.Node

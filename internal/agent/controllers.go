@@ -67,7 +67,9 @@ func (l *leader) controllers() ([]control.Controller, error) {
 
 	var all controllerList
 	all.add(fleet.New(l.fleetOptions()))
-	all.add(ingress.New(ingress.Options{Keys: a.keys, UID: l.uid, Reserved: l.client, DNS: l.client, Unreported: a.unreported()}))
+	all.add(ingress.New(ingress.Options{
+		Keys: a.keys, UID: l.uid, Reserved: l.client, DNS: l.client, Unreported: a.unreported(), HasMoved: a.uplink.HasMoved,
+	}))
 	all.add(autoscaler.New(l.autoscalerOptions()))
 	all.add(preflight.New(l.client))
 	all.add(certificates.New(l.certificateOptions()))

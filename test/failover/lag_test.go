@@ -201,3 +201,30 @@ func TestLaggingReadsDelayNoFailover(t *testing.T) {
 		}
 	}
 }
+
+// TestAddressStaysWhereClientsArrive: reads show the dead holder for longer than the leader waits for a move that is stuck.
+func TestAddressStaysWhereClientsArrive(t *testing.T) {
+	for _, dying := range []string{"follower", "leader"} {
+		t.Run(dying, func(t *testing.T) {
+			runSite(t, agenttest.Options{Cloud: dosim.Options{AssignLag: 45 * time.Second}}, func(s *site) {
+				dead := s.followerHolds()
+				if dying == "leader" {
+					dead = s.Leader()
+					s.moveTo(dead)
+					time.Sleep(2 * time.Minute)
+				}
+				dead.PowerOff()
+				s.awaitMoveFrom(dead)
+				successor := s.Holder()
+
+				for range time.Minute / time.Second {
+					time.Sleep(time.Second)
+					if got := s.Holder(); got != successor {
+						s.t.Fatalf("the address moved on to %s, want it to stay on %s", got.Name, successor.Name)
+					}
+				}
+				s.wantNoAlarm()
+			})
+		})
+	}
+}

@@ -1,0 +1,82 @@
+package ingress
+
+import (
+	"context"
+	"net/netip"
+	"time"
+
+	"github.com/doproxy/doproxy/control"
+)
+
+// Reads can show a dead holder for longer than giveUpAfter although the address has left it. Trying another node would then cut the
+// connections that clients have just made, so the leader first tests where they arrive.
+
+const (
+	// probeAfter is how long a move is unconfirmed before the first test.
+	probeAfter = giveUpAfter / 2
+	// probeEvery is the pause between two tests, and probeLife how long a result counts.
+	probeEvery, probeLife = 2 * time.Second, 10 * time.Second
+)
+
+// Move is a move of an address between two nodes that the cloud has accepted.
+type Move struct {
+	Address  netip.Addr
+	From, To string
+}
+
+// arrival is the last test of whether connections to an address reach the target of a move.
+type arrival struct {
+	isBusy    bool
+	ended     time.Time
+	reachedAt string // the node, or "" if the test failed
+}
+
+// StartProbe notes a test that is about to begin.
+func (f *Facts) StartProbe(m Move, _ time.Time) {
+	ip := f.addresses[m.Address]
+	ip.arrival.isBusy = true
+	f.addresses[m.Address] = ip
+}
+
+// EndProbe notes the result of a test.
+func (f *Facts) EndProbe(m Move, r control.Answer[bool]) {
+	ip := f.addresses[m.Address]
+	ip.arrival = arrival{ended: r.Ended}
+	if r.Value {
+		ip.arrival.reachedAt = m.To
+	}
+	f.addresses[m.Address] = ip
+}
+
+// probeArrival plans a test while an accepted move stays unconfirmed.
+func (p *addressPlanner) probeArrival(q *plan) {
+	a := q.assignment()
+	if a == nil || !a.Verified.IsZero() || q.ip.arrival.isBusy {
+		return
+	}
+	if a.From == "" || !q.ip.accepted.isAwaited(a.Droplet, p.now) {
+		return
+	}
+
+	if p.waitUntil(q.ip.accepted.unconfirmedSince.Add(probeAfter)) && p.waitUntil(q.ip.arrival.ended.Add(probeEvery)) {
+		p.out.Probes = append(p.out.Probes, Move{Address: q.address, From: a.From, To: a.Node})
+	}
+}
+
+// hasArrived reports whether a recent test has reached the address at its recorded holder.
+func (p *addressPlanner) hasArrived(q *plan) bool {
+	last := q.ip.arrival
+	return last.reachedAt == q.assignment().Node && p.now.Before(last.ended.Add(probeLife))
+}
+
+// probeCalls returns the tests of a decision.
+func (c *controller) probeCalls(v control.View, moves []Move) (all []control.Call) {
+	if c.HasMoved == nil {
+		return nil
+	}
+	send := func(ctx context.Context, m Move) (bool, error) { return c.HasMoved(ctx, v.State, m.Address, m.From, m.To), nil }
+	for _, m := range moves {
+		all = append(all, control.NewCallFor("connect to reserved IP", m, c.facts.StartProbe, send, c.facts.EndProbe))
+	}
+	return all
+}
