@@ -46,6 +46,17 @@ func (g *rig) inject(f dosim.Fault) {
 	g.must(err)
 }
 
+// failedChecks runs the checks of a move, and returns the first two words of each that fails.
+func failedChecks(t *testing.T, m *move) (failed []string) {
+	t.Helper()
+	for _, row := range m.checks() {
+		if !m.record(t.Context(), row) {
+			failed = append(failed, strings.Join(strings.Fields(row.text)[:2], " "))
+		}
+	}
+	return failed
+}
+
 func TestMoveChecks(t *testing.T) {
 	const item, all = "/v2/reserved_ips/*", "/v2/reserved_ips"
 	for name, c := range map[string]struct {
@@ -70,13 +81,7 @@ func TestMoveChecks(t *testing.T) {
 				g.inject(c.fault)
 			}
 
-			var got []string
-			for _, row := range m.checks() {
-				if !m.record(t.Context(), row) {
-					got = append(got, strings.Join(strings.Fields(row.text)[:2], " "))
-				}
-			}
-			if diff := cmp.Diff(c.want, got); diff != "" {
+			if diff := cmp.Diff(c.want, failedChecks(t, m)); diff != "" {
 				t.Errorf("failed checks (-want +got):\n%s", diff)
 			}
 			if got := m.formatTable(assumption); !strings.Contains(got, "previous holder: ") {
