@@ -268,7 +268,11 @@ func TestLimitsHold(t *testing.T) {
 		price := map[string]inventory.MicroDollars{"web": 10_000, "api": 30_000}
 		w.prices = map[string]inventory.MicroDollars{"size-web": 10_000, "size-api": 30_000}
 		w.addPool("api")
+		wasRecorded := map[int64]bool{}
 		w.watch = func(in Input, d Decision) {
+			for record := range in.State.Droplets.Values() {
+				wasRecorded[record.ID] = true
+			}
 			for name := range price {
 				leavePercentHolds(t, in, d, name, limits.LeavePercent)
 			}
@@ -284,7 +288,9 @@ func TestLimitsHold(t *testing.T) {
 					live++
 					cost += price[d.Pool]
 				}
-				if w.Now.Sub(d.born) < time.Hour {
+				// One that someone deleted before any response showed it cannot be told from a create that failed.
+				isKnown := d.goneAt.IsZero() || wasRecorded[d.ID]
+				if isKnown && w.Now.Sub(d.born) < time.Hour {
 					lately++
 				}
 			}
