@@ -8,8 +8,8 @@ import (
 	"github.com/doproxy/doproxy/control"
 )
 
-// Reads can show a dead holder for longer than giveUpAfter although the address has left it. Trying another node would then cut the
-// connections that clients have just made, so the leader first tests where they arrive.
+// Reads can show the previous holder for longer than giveUpAfter although the address has left it. Trying another node would then cut the
+// connections that clients have just made, so the leader first tests whether they are served.
 
 const (
 	// probeAfter is how long a move is unconfirmed before the first test.
@@ -24,11 +24,11 @@ type Move struct {
 	From, To string
 }
 
-// arrival is the last test of whether connections to an address reach the target of a move.
+// arrival is the last test of whether clients are served at an address that is moving.
 type arrival struct {
-	isBusy    bool
-	ended     time.Time
-	reachedAt string // the node, or "" if the test failed
+	isBusy bool
+	ended  time.Time
+	target string // of the move, or "" if the test failed
 }
 
 // StartProbe notes a test that is about to begin.
@@ -43,7 +43,7 @@ func (f *Facts) EndProbe(m Move, r control.Answer[bool]) {
 	ip := f.addresses[m.Address]
 	ip.arrival = arrival{ended: r.Ended}
 	if r.Value {
-		ip.arrival.reachedAt = m.To
+		ip.arrival.target = m.To
 	}
 	f.addresses[m.Address] = ip
 }
@@ -54,7 +54,7 @@ func (p *addressPlanner) probeArrival(q *plan) {
 	if a == nil || !a.Verified.IsZero() || q.ip.arrival.isBusy {
 		return
 	}
-	if a.From == "" || !q.ip.accepted.isAwaited(a.Droplet, p.now) {
+	if !q.ip.accepted.isAwaited(a.Droplet, p.now) {
 		return
 	}
 
@@ -63,18 +63,20 @@ func (p *addressPlanner) probeArrival(q *plan) {
 	}
 }
 
-// hasArrived reports whether a recent test has reached the address at its recorded holder.
-func (p *addressPlanner) hasArrived(q *plan) bool {
+// isServing reports whether a recent test of the current move has succeeded.
+func (p *addressPlanner) isServing(q *plan) bool {
 	last := q.ip.arrival
-	return last.reachedAt == q.assignment().Node && p.now.Before(last.ended.Add(probeLife))
+	return last.target == q.assignment().Node && p.now.Before(last.ended.Add(probeLife))
 }
 
 // probeCalls returns the tests of a decision.
 func (c *controller) probeCalls(v control.View, moves []Move) (all []control.Call) {
-	if c.HasMoved == nil {
+	if c.ServesClients == nil {
 		return nil
 	}
-	send := func(ctx context.Context, m Move) (bool, error) { return c.HasMoved(ctx, v.State, m.Address, m.From, m.To), nil }
+	send := func(ctx context.Context, m Move) (bool, error) {
+		return c.ServesClients(ctx, v.State, m.Address, m.From, m.To), nil
+	}
 	for _, m := range moves {
 		all = append(all, control.NewCallFor("connect to reserved IP", m, c.facts.StartProbe, send, c.facts.EndProbe))
 	}

@@ -20,8 +20,8 @@ type Options struct {
 	Settings Settings
 	// Unreported may be nil.
 	Unreported Unreported
-	// HasMoved tests whether connections to an address reach another node than the one that it was on. It may be nil.
-	HasMoved func(ctx context.Context, st *inventory.State, address netip.Addr, from, to string) bool
+	// ServesClients tests whether clients are served at an address that is moving between two nodes. It may be nil.
+	ServesClients func(ctx context.Context, st *inventory.State, address netip.Addr, from, to string) bool
 }
 
 // Unreported knows the nodes whose reports are missing because of the store. Its methods must not block.

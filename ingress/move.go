@@ -150,7 +150,7 @@ func (p *addressPlanner) moveFromRefusedNode(q *plan, words string) {
 	if p.isPaused() {
 		return
 	}
-	areClientsServed := p.hasArrived(q) || p.canKeep(q, p.nodes.nodeOfDroplet(q.ip.seen.droplet))
+	areClientsServed := p.isServing(q) || p.canKeep(q, p.nodes.nodeOfDroplet(q.ip.seen.droplet))
 	if p.isLagging(q) && areClientsServed {
 		return
 	}

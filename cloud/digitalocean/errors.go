@@ -42,7 +42,11 @@ func classify(err error, byID bool) error {
 	case p.ID == "", status < 400, status == http.StatusRequestTimeout, status >= 500:
 		// This includes the answer of a proxy on the way: its page with status 404 must not
 		// be mistaken for the API's answer that something is gone.
-		return fmt.Errorf("%w: status %d: %s", cloud.ErrAmbiguous, status, cmp.Or(p.Message, http.StatusText(status)))
+		message := cmp.Or(p.Message, http.StatusText(status))
+		if p.ID == "" {
+			message += " (from Cloudflare or a proxy, not from the API)"
+		}
+		return fmt.Errorf("%w: status %d: %s", cloud.ErrAmbiguous, status, message)
 	case status == http.StatusNotFound && byID:
 		return cloud.ErrNotFound
 	}

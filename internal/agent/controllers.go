@@ -68,7 +68,7 @@ func (l *leader) controllers() ([]control.Controller, error) {
 	var all controllerList
 	all.add(fleet.New(l.fleetOptions()))
 	all.add(ingress.New(ingress.Options{
-		Keys: a.keys, UID: l.uid, Reserved: l.client, DNS: l.client, Unreported: a.unreported(), HasMoved: a.uplink.HasMoved,
+		Keys: a.keys, UID: l.uid, Reserved: l.client, DNS: l.client, Unreported: a.unreported(), ServesClients: a.uplink.ServesClients,
 	}))
 	all.add(autoscaler.New(l.autoscalerOptions()))
 	all.add(preflight.New(l.client))

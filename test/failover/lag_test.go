@@ -3,6 +3,7 @@ package failover
 import (
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -202,29 +203,49 @@ func TestLaggingReadsDelayNoFailover(t *testing.T) {
 	}
 }
 
-// TestAddressStaysWhereClientsArrive: reads show the dead holder for longer than the leader waits for a move that is stuck.
+// TestAddressStaysWhereClientsArrive: reads show the previous holder for longer than the leader waits for a move that is stuck.
 func TestAddressStaysWhereClientsArrive(t *testing.T) {
-	for _, dying := range []string{"follower", "leader"} {
-		t.Run(dying, func(t *testing.T) {
+	for name, fail := range map[string]func(s *site, follower *agenttest.Node){
+		"follower's machine": func(_ *site, n *agenttest.Node) { n.PowerOff() },
+		"follower's agent":   func(_ *site, n *agenttest.Node) { n.Crash() },
+		"drain":              func(s *site, n *agenttest.Node) { s.Doproxy("node", "drain", n.Name, "--no-wait") },
+		"leader's machine": func(s *site, _ *agenttest.Node) {
+			s.moveTo(s.Leader())
+			time.Sleep(2 * time.Minute)
+			s.Leader().PowerOff()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
 			runSite(t, agenttest.Options{Cloud: dosim.Options{AssignLag: 45 * time.Second}}, func(s *site) {
-				dead := s.followerHolds()
-				if dying == "leader" {
-					dead = s.Leader()
-					s.moveTo(dead)
-					time.Sleep(2 * time.Minute)
-				}
-				dead.PowerOff()
-				s.awaitMoveFrom(dead)
-				successor := s.Holder()
-
-				for range time.Minute / time.Second {
-					time.Sleep(time.Second)
-					if got := s.Holder(); got != successor {
-						s.t.Fatalf("the address moved on to %s, want it to stay on %s", got.Name, successor.Name)
-					}
-				}
+				follower := s.followerHolds()
+				fail(s, follower)
+				s.awaitMoveFrom(s.Holder())
+				s.wantNoMove()
 				s.wantNoAlarm()
 			})
 		})
+	}
+}
+
+func TestFirstAssignmentOutlastsSlowReads(t *testing.T) {
+	agenttest.Run(t, agenttest.Options{ReservedIP: true, Cloud: dosim.Options{AssignLag: 45 * time.Second}}, func(c *agenttest.Cluster) {
+		time.Sleep(3 * time.Minute)
+		for _, e := range c.State().Events {
+			if strings.Contains(e.Message, "does not show the assignment") {
+				c.T().Errorf("got the event %s: %s, want no second move", e.Type, e.Message)
+			}
+		}
+	})
+}
+
+// wantNoMove checks that the address keeps its holder for a minute.
+func (s *site) wantNoMove() {
+	s.t.Helper()
+	want := s.Holder()
+	for range time.Minute / time.Second {
+		time.Sleep(time.Second)
+		if got := s.Holder(); got != want {
+			s.t.Fatalf("the address moved on to %s, want it to stay on %s", got.Name, want.Name)
+		}
 	}
 }

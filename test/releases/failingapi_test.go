@@ -86,6 +86,22 @@ func TestFailingCreatesBackOff(t *testing.T) {
 	})
 }
 
+func TestFailingCreatesStayReportedAfterARestart(t *testing.T) {
+	run(t, shop("min: 1, max: 2"), func(s site) {
+		end := s.failCreates()
+		s.expect(7, "scale shop=2 --timeout 3m", serverError)
+		s.Nodes[0].TryRestart()
+		for range 20 {
+			time.Sleep(10 * time.Second)
+			s.wantMatch("status", s.expect(0, "status"), "problem: warning cloud.unavailable.*"+serverError)
+		}
+
+		end()
+		s.expect(0, "scale shop=2")
+		s.expect(0, "status", "health: healthy")
+	})
+}
+
 func TestOneFailedCreateIsNoProblem(t *testing.T) {
 	run(t, shop("min: 1, max: 30"), func(s site) {
 		s.inject(dosim.Fault{Method: http.MethodPost, Path: "/v2/droplets", Kind: dosim.FaultError, Count: 2})
@@ -113,7 +129,7 @@ func TestDownPoolNamesFailingCreates(t *testing.T) {
 		want  string
 	}{
 		"server error": {dosim.Fault{Kind: dosim.FaultError, Status: http.StatusInternalServerError}, "status 500"},
-		"Cloudflare":   {dosim.Fault{Kind: dosim.FaultForeign, Status: http.StatusForbidden, Answer: "<html>blocked</html>"}, "status 403"},
+		"Cloudflare":   {dosim.Fault{Kind: dosim.FaultForeign, Status: http.StatusForbidden, Answer: "<html>blocked</html>"}, "status 403.*Cloudflare"},
 		"no response":  {dosim.Fault{Kind: dosim.FaultHang, When: dosim.Before}, "deadline exceeded"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -1,6 +1,7 @@
 package capacity
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/doproxy/doproxy/control"
@@ -21,21 +22,25 @@ func (gr *grower) awaitRetry(m *draft.Droplet) bool {
 // reportFailingCreates raises a condition while the pool waits for a droplet whose create calls keep failing.
 func (gr *grower) reportFailingCreates() {
 	var longest control.Streak
+	var inherited *inventory.Condition
 	for _, m := range gr.pool.Droplets() {
-		isAwaited := m.Phase == inventory.Requested && m.IsStaying()
-		if streak := gr.view.FailedCreates(m.Droplet); isAwaited && streak.Failures > longest.Failures {
+		if m.Phase != inventory.Requested || !m.IsStaying() {
+			continue
+		}
+		inherited = cmp.Or(inherited, gr.view.InheritedFailure(m.Droplet))
+		if streak := gr.view.FailedCreates(m.Droplet); streak.Failures > longest.Failures {
 			longest = streak
 		}
 	}
-	if longest.Failures == 0 {
-		return
-	}
-	if !longest.IsLasting() && gr.notes.WaitUntil(longest.Ended.Add(overdueAfter)) {
-		return
-	}
 
-	c := longest.Condition("create droplets")
-	c.Pool = gr.pool.Name()
-	c.Key += " " + c.Pool
-	gr.notes.Conditions = append(gr.notes.Conditions, c)
+	isOverdue := longest.Failures == 1 && !gr.notes.WaitUntil(longest.Ended.Add(overdueAfter))
+	switch {
+	case longest.IsLasting() || isOverdue:
+		c := longest.Condition("create droplets")
+		c.Pool = gr.pool.Name()
+		c.Key += " " + c.Pool
+		gr.notes.Conditions = append(gr.notes.Conditions, c)
+	case inherited != nil:
+		gr.notes.Conditions = append(gr.notes.Conditions, *inherited)
+	}
 }

@@ -98,3 +98,11 @@ func (v *View) IsCreating(d *inventory.Droplet) bool {
 func (v *View) FailedCreates(d *inventory.Droplet) control.Streak {
 	return v.facts.failedCreates[d.Name]
 }
+
+// InheritedFailure returns the previous leader's condition about the failing creates of a droplet that it had requested, or nil.
+func (v *View) InheritedFailure(d *inventory.Droplet) *inventory.Condition {
+	if !d.Created.Before(v.Term) {
+		return nil
+	}
+	return v.facts.pools[d.Pool].failingCreates
+}

@@ -67,6 +67,8 @@ type Poll struct {
 type poolFacts struct {
 	createCalls int       // in flight
 	restoredAt  time.Time // outlasts Pool.RestoredAt, which a request clears
+	// failingCreates is the previous leader's condition, or nil.
+	failingCreates *inventory.Condition
 }
 
 // NewFacts returns empty facts for a term that begins now.

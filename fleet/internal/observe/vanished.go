@@ -13,10 +13,17 @@ import (
 // Losing a record does not delete a droplet. One that a leader has seen, in a record or a list, counts toward its pool until it is
 // recorded again or a GET denies it. Lists are no proof: they omit new droplets and can be wrong.
 
-// Inherit takes over the unrecorded droplets from the previous leader's report, which may be nil.
+// Inherit takes over the unrecorded droplets and the failing creates from the previous leader's report, which may be nil.
 func (f *Facts) Inherit(last *inventory.Report) {
 	if last == nil {
 		return
+	}
+	for _, c := range last.Conditions {
+		if c.Type == inventory.EventCloudUnavailable && c.Pool != "" {
+			p := f.pools[c.Pool]
+			p.failingCreates = &c
+			f.pools[c.Pool] = p
+		}
 	}
 	for _, d := range last.Unrecorded {
 		f.vanished[d.Name] = &inventory.Droplet{Name: d.Name, Pool: d.Pool, ID: d.ID, Size: d.Size, Created: f.Term, Since: f.Term, Asked: f.Term}

@@ -9,27 +9,38 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// HasMoved reports whether a reserved IP accepts connections although the node that it was on accepts none. Only the node that it is
-// moving to can explain that. A firewall that hides the address from this node gives false.
-func (m *Monitor) HasMoved(ctx context.Context, s *inventory.State, address netip.Addr, from, to string) bool {
-	previous := s.Members.Get(from)
+// ServesClients reports whether clients are served at a reserved IP that is moving between two nodes. It must accept connections, and
+// those must not go to a previous holder that fails them. from may be empty. A firewall that hides the address from this node gives false.
+func (m *Monitor) ServesClients(ctx context.Context, s *inventory.State, address netip.Addr, from, to string) bool {
 	next := s.Nodes.Get(to)
-	if previous == nil || next == nil {
+	if next == nil {
 		return false
 	}
-	atPrevious := frontendAddress(next, previous.PublicIPv4) // a node that is down reports no port
-	if atPrevious == "" {
-		return false
+	previous := s.Members.Get(from)
+	if previous == nil {
+		previous = new(inventory.Member)
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	var isPreviousUp bool
-	var probe sync.WaitGroup
-	probe.Go(func() { isPreviousUp = accepts(ctx, m.o.Dial, atPrevious) })
-	isServed := accepts(ctx, m.o.Dial, frontendAddress(next, address))
-	probe.Wait()
-	return isServed && !isPreviousUp
+	var isOpen, isPreviousOpen, hasPrivateNetwork bool
+	var probes sync.WaitGroup
+	probe := func(result *bool, host netip.Addr) {
+		if target := frontendAddress(next, host); target != "" { // a node that is down reports no port
+			probes.Go(func() { *result = accepts(ctx, m.o.Dial, target) })
+		}
+	}
+	probe(&isOpen, address)
+	probe(&isPreviousOpen, previous.PublicIPv4)
+	probe(&hasPrivateNetwork, previous.PrivateIPv4)
+	probes.Wait()
+
+	if !isPreviousOpen {
+		return isOpen
+	}
+	// Any other reason to leave a node that reports is a failure.
+	isDrainedOrWithoutAgent := !previous.Drained.IsZero() || s.Nodes.Get(from) == nil
+	return isOpen && isDrainedOrWithoutAgent && hasPrivateNetwork
 }
 
 func accepts(ctx context.Context, dial func(context.Context, string, string) (net.Conn, error), address string) bool {
