@@ -2,9 +2,11 @@ package uplink
 
 import (
 	"context"
-	"net"
+	"errors"
 	"net/netip"
+	"os"
 	"sync"
+	"time"
 
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -27,7 +29,7 @@ func (m *Monitor) ServesClients(ctx context.Context, s *inventory.State, address
 	var probes sync.WaitGroup
 	probe := func(result *bool, host netip.Addr) {
 		if target := frontendAddress(next, host); target != "" { // a node that is down reports no port
-			probes.Go(func() { *result = accepts(ctx, m.o.Dial, target) })
+			probes.Go(func() { *result = m.staysOpen(ctx, target) })
 		}
 	}
 	probe(&isOpen, address)
@@ -43,11 +45,20 @@ func (m *Monitor) ServesClients(ctx context.Context, s *inventory.State, address
 	return isOpen && isDrainedOrWithoutAgent && hasPrivateNetwork
 }
 
-func accepts(ctx context.Context, dial func(context.Context, string, string) (net.Conn, error), address string) bool {
-	conn, err := dial(ctx, "tcp", address)
+// resetWithin is how long a connection must stay open.
+const resetWithin = 250 * time.Millisecond
+
+// staysOpen reports whether an address keeps a connection. A forwarder without a target may accept one, and then reset it.
+func (m *Monitor) staysOpen(ctx context.Context, address string) bool {
+	conn, err := m.o.Dial(ctx, "tcp", address)
 	if err != nil {
 		return false
 	}
-	_ = conn.Close() // nothing was sent
-	return true
+	defer conn.Close()
+
+	if err := conn.SetReadDeadline(time.Now().Add(resetWithin)); err != nil {
+		return false
+	}
+	_, err = conn.Read(make([]byte, 1))
+	return errors.Is(err, os.ErrDeadlineExceeded)
 }

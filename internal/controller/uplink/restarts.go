@@ -134,7 +134,12 @@ func (w *RestartWatch) probe(ctx context.Context, name, address string) {
 func (w *RestartWatch) isAccepted(ctx context.Context, address string) bool {
 	ctx, cancel := context.WithTimeout(ctx, restartProbeTimeout)
 	defer cancel()
-	return accepts(ctx, w.Dial, address)
+	conn, err := w.Dial(ctx, "tcp", address)
+	if err != nil {
+		return false
+	}
+	_ = conn.Close() // nothing was sent
+	return true
 }
 
 func (w *RestartWatch) update(change func(connects map[string]bool)) {
