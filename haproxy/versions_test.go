@@ -72,7 +72,10 @@ func TestLengthFetchesWorkInHTTP(t *testing.T) {
 		_, _ = w.Write(body)
 	}, inventory.Backend{})
 
-	response := must(newClient(true).Post("http://"+r.front+"/sized", "text/plain", strings.NewReader(strings.Repeat("x", bodySize))))
+	response, err := newClient(true).Post("http://"+r.front+"/sized", "text/plain", strings.NewReader(strings.Repeat("x", bodySize)))
+	if err != nil {
+		t.Fatal(err)
+	}
 	defer response.Body.Close()
 	must(io.ReadAll(response.Body))
 

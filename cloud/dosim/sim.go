@@ -78,7 +78,7 @@ func New(o Options) (*Sim, error) {
 		lastApps: map[netip.AddrPort]*app{},
 		entry:    newEntry(o.EntryPorts, o.CutOnMove),
 	}
-	s.random = rand.New(rand.NewPCG(o.Seed, 0)) //nolint:gosec // a seed must give the same run again
+	s.random = rand.New(rand.NewPCG(o.Seed, 0))
 	s.timeline = newTimeline(&s.mu)
 	if s.state == nil {
 		s.state = newState(x)

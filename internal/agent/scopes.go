@@ -27,7 +27,7 @@ const (
 	// scopesCalls is the most API calls that one check takes.
 	scopesCalls = 10
 	// A failed check is repeated after a backoff between these, because each takes several calls.
-	scopesRetryMin, scopesRetryMax = time.Minute, 15 * time.Minute
+	shortestScopesRetry, longestScopesRetry = time.Minute, 15 * time.Minute
 )
 
 // scopeCheck is the state of the one check that each token gets.
@@ -45,7 +45,7 @@ func (c *scopeCheck) record(excess []string, err error) {
 		return
 	}
 	c.failures++
-	c.due = time.Now().Add(control.Backoff(c.failures, scopesRetryMin, scopesRetryMax))
+	c.due = time.Now().Add(control.Backoff(c.failures, shortestScopesRetry, longestScopesRetry))
 }
 
 // watchScopes reports, for as long as this node leads, which scopes its DigitalOcean token lacks,

@@ -18,7 +18,7 @@ func restoredLock(v *api.Violations, req *pb.ApplyRequest) *inventory.PoolLock {
 	}
 
 	const maxCaller, fix = 300, ": use an unchanged backup"
-	field := req.GetPool().GetName()+".restored_lock"
+	field := req.GetPool().GetName() + ".restored_lock"
 	caller := saved.GetCaller()
 	v.Check(caller != "" && len(caller) <= maxCaller, field+".caller", caller, "must be an identity, such as token:ci"+fix)
 	v.Check(saved.GetStartTime().IsValid(), field+".start_time", "", "must be a time"+fix)
