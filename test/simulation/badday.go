@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/doproxy/doproxy/cloud/dosim"
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/test/agenttest"
 )
@@ -147,16 +149,24 @@ func (b *badDay) noteHandover(state *inventory.State) {
 	}
 }
 
-// awaitCreates: once the API has recovered, no create stays undone. This comes before the requests for the final sizes, which could
-// cancel it or wake the pool.
+// awaitCreates: once the API has recovered, no create stays undone, unless other pools have filled limits.droplets meanwhile. This comes
+// before the requests for the final sizes, which could cancel it or wake the pool.
 func (b *badDay) awaitCreates() {
 	recovered := b.w.State()
 	b.w.awaitWithin(healLimit, "the creates from before the API's recovery are done", func() error {
-		for _, d := range b.w.records(b.w.State()) {
-			if d.Phase == inventory.Requested && recovered.Droplets.Get(d.Name) != nil {
+		state := b.w.State()
+		for _, d := range b.w.records(state) {
+			isUndone := d.Phase == inventory.Requested && recovered.Droplets.Get(d.Name) != nil
+			if isUndone && !isAtDropletLimit(state, d.Pool) {
 				return fmt.Errorf("%s is still requested", d.Name)
 			}
 		}
 		return nil
+	})
+}
+
+func isAtDropletLimit(state *inventory.State, pool string) bool {
+	return state.Report != nil && slices.ContainsFunc(state.Report.Conditions, func(c inventory.Condition) bool {
+		return c.Type == condition.LimitDroplets && c.Pool == pool
 	})
 }

@@ -165,10 +165,11 @@ func isNameTaken(view *observe.View, name string) bool {
 // requestCreates plans the create calls for queued droplets and records their intent.
 func (gr *grower) requestCreates() {
 	p := gr.pool
-	waiting := slices.DeleteFunc(queuedDroplets(p.Pool), gr.awaitRetry)
-	if len(waiting) == 0 {
+	queued := queuedDroplets(p.Pool)
+	if len(queued) == 0 {
 		return
 	}
+	waiting := slices.DeleteFunc(slices.Clone(queued), gr.awaitRetry)
 	if delay := createDelay(p.Pool); delay != createNow {
 		gr.awaitCreates(p.Record(), delay)
 		return
@@ -187,7 +188,7 @@ func (gr *grower) requestCreates() {
 		sortWaiting(waiting)
 		gr.addCreateCalls(waiting[:min(n, budgetedCalls*size)], size)
 	}
-	gr.demand.reserveQueued(p.Pool, gr.usage, waiting)
+	gr.demand.reserveQueued(p.Pool, gr.usage, queued)
 }
 
 // queuedDroplets returns the droplets that wait for a create call, except those of a generation in backoff.
@@ -249,7 +250,7 @@ func sortWaiting(waiting []*draft.Droplet) {
 	slices.SortFunc(waiting, func(a, b *draft.Droplet) int { return cmp.Or(rank(a)-rank(b), draft.NewestFirst(b.Droplet, a.Droplet)) })
 }
 
-// reserveQueued reserves headroom for droplets that only wait for a free call, so that no later pool takes it.
+// reserveQueued reserves headroom for droplets that only wait for a free call or a retry, so that no later pool takes it.
 func (demand Demand) reserveQueued(p *draft.Pool, usage *Usage, waiting []*draft.Droplet) {
 	room := demand.dropletHeadroom(p, usage, p.Count()).n
 	for _, m := range waiting {

@@ -19,6 +19,12 @@ func (gr *grower) awaitRetry(m *draft.Droplet) bool {
 	return gr.notes.WaitUntil(gr.view.FailedCreates(m.Droplet).RetryAt(settings.RetryMin, settings.RetryMax))
 }
 
+// isCurrent reports whether a streak still says something about the API, and schedules a plan for when it no longer does. A retry that is
+// long overdue waits for something else, such as a limit.
+func (gr *grower) isCurrent(streak control.Streak) bool {
+	return gr.notes.WaitUntil(streak.Ended.Add(gr.view.Settings.RetryMax + overdueAfter))
+}
+
 // reportFailingCreates raises a condition while the pool waits for a droplet whose create calls keep failing.
 func (gr *grower) reportFailingCreates() {
 	var longest control.Streak
@@ -28,7 +34,7 @@ func (gr *grower) reportFailingCreates() {
 			continue
 		}
 		inherited = cmp.Or(inherited, gr.view.InheritedFailure(m.Droplet))
-		if streak := gr.view.FailedCreates(m.Droplet); streak.Failures > longest.Failures {
+		if streak := gr.view.FailedCreates(m.Droplet); gr.isCurrent(streak) && streak.Failures > longest.Failures {
 			longest = streak
 		}
 	}

@@ -40,6 +40,8 @@ func (in input) bootOf(d *inventory.Droplet) *inventory.Boot {
 		r = in.pool.Release(in.containerOf(d).ReleaseID())
 	}
 	isWaiting := o.status.State == unit.Waiting
+	// Only the current release's command is ever run, so not even the stable one's droplets can wait for theirs.
+	waitsInVain := isWaiting && !r.State.IsDone() && r.ID != in.pool.CurrentRelease().ID
 	switch {
 	case in.pool.RunningRelease().Runner == d.Name:
 		if o.err != nil && in.elapsed(o.heard) >= silenceGrace {
@@ -50,7 +52,7 @@ func (in input) bootOf(d *inventory.Droplet) *inventory.Boot {
 		return in.lastBoot(d)
 	case r.State.NeedsOperator():
 		return &bootStopped
-	case !in.isWanted(r.ID) && (isWaiting || !r.State.IsDone()):
+	case waitsInVain, !in.isWanted(r.ID) && (isWaiting || !r.State.IsDone()):
 		return &bootSuperseded
 	case o.err != nil:
 		return in.silentBoot(d, o)
