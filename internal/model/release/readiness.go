@@ -70,6 +70,8 @@ func isLeftUnchecked(st *inventory.State, p *inventory.Pool, d *inventory.Drople
 		return false
 	case IsNew(st, r, d) && !isPausedUnproven: // its watch decides
 		return false
+	case !r.Proven.IsZero() && !r.IsOutdated(d, p.Template.Hashes()): // it has the proven release, and nothing would replace it
+		return false
 	}
 	return countWorking(st, p) >= max(1, min(p.Desired, st.StableDesired(p)))
 }
