@@ -149,15 +149,15 @@ func (b *badDay) noteHandover(state *inventory.State) {
 	}
 }
 
-// awaitCreates: once the API has recovered, no create stays undone, unless other pools have filled limits.droplets meanwhile. This comes
-// before the requests for the final sizes, which could cancel it or wake the pool.
+// awaitCreates: once the API has recovered, no failed create stays undone, unless other pools have filled limits.droplets meanwhile.
+// This comes before the requests for the final sizes, which could cancel it or wake the pool.
 func (b *badDay) awaitCreates() {
 	recovered := b.w.State()
 	b.w.awaitWithin(healLimit, "the creates from before the API's recovery are done", func() error {
 		state := b.w.State()
 		for _, d := range b.w.records(state) {
-			isUndone := d.Phase == inventory.Requested && recovered.Droplets.Get(d.Name) != nil
-			if isUndone && !isAtDropletLimit(state, d.Pool) {
+			hasFailed := !d.Asked.IsZero() && recovered.Droplets.Get(d.Name) != nil
+			if d.Phase == inventory.Requested && hasFailed && !isAtDropletLimit(state, d.Pool) {
 				return fmt.Errorf("%s is still requested", d.Name)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/container/unit"
+	"github.com/doproxy/doproxy/inventory"
 )
 
 func TestRetriedInstallationIsNoError(t *testing.T) {
@@ -66,5 +67,16 @@ func TestMissingProgramOfTheApplicationIsNamed(t *testing.T) {
 		if got := in.reportedBoot(in.droplets()[0], o).Message; !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q in it", got, want)
 		}
+	}
+}
+
+func TestStableReleaseWhoseCommandNeverRanIsSuperseded(t *testing.T) {
+	in := waitingPool()
+	in.state.Generations.Set(inventory.GenerationName("web", 1), &inventory.Generation{Pool: "web", Number: 1, Template: in.pool.Template})
+	in.state.Rollouts.Set("web", &inventory.Rollout{Pool: "web", Generation: 2, Stable: 1, Phase: inventory.RolloutProgressing})
+	in.pool.Template.Container = &inventory.Container{Image: "shop", Digest: "sha256:2", ReleaseCommand: []string{"migrate"}}
+
+	if got := in.bootOf(in.droplets()[0]); got != &bootSuperseded {
+		t.Errorf("got %+v, want %+v", got, bootSuperseded)
 	}
 }
