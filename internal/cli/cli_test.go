@@ -387,7 +387,7 @@ func TestGenerateTemplate(t *testing.T) {
 		t.Errorf("exit %d: %s", got.exit, got.err)
 	}
 	write("    mode http", "    mode nonsense")
-	if got := b.run("generate", "--template", file); got.exit != ExitFailed || got.out != "" || !strings.Contains(got.err, `line 36 "mode nonsense"`) {
+	if got := b.run("generate", "--template", file); got.exit != ExitFailed || got.out != "" || !strings.Contains(got.err, `line 41 "mode nonsense"`) {
 		t.Errorf("exit %d: %s", got.exit, got.err)
 	}
 	if got := b.run("generate", "--template", file, "--no-check"); got.exit != 0 || !strings.Contains(got.out, "mode nonsense") {

@@ -28,6 +28,7 @@ var untested = []string{
 	"A locked account has the status locked, and cannot create droplets",
 	"The token of `doctl auth login` starts with doo_v1_, and is short-lived",
 	"Cloudflare's block page is not a JSON error with an id",
+	"A load balancer can connect to a reserved IP of its own region, also one that it holds",
 	"DNS records, projects and snapshots behave as documented",
 	"The documented token scopes suffice (a passed run shows this if its token had no others)",
 }

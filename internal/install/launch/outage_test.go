@@ -62,7 +62,7 @@ func checkEnding(t *testing.T, errs string, code, wantCode int, want string) {
 func TestCreatesKeepFailing(t *testing.T) {
 	for want, fault := range map[string]dosim.Fault{
 		serverError: serverFault(http.MethodPost, "/v2/droplets"),
-		"status 403: Forbidden": {
+		"status 403: Forbidden (from Cloudflare or a proxy, not from the API)": {
 			Kind: dosim.FaultForeign, Method: http.MethodPost, Path: "/v2/droplets", Status: http.StatusForbidden, Answer: "<html>blocked</html>",
 		},
 	} {
