@@ -34,6 +34,8 @@ func (w *world) during(f dosim.Fault, args ...string) (errs string, code int) {
 	})
 	defer w.onEvent(nil)
 
+	w.hasForeignFault.Store(f.Kind == dosim.FaultForeign)
+	defer w.hasForeignFault.Store(false)
 	w.fault(f)
 	_, errs, code = w.run(ctx, args...)
 	if err := w.sim.ClearFaults(w.t.Context()); err != nil {

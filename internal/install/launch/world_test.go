@@ -63,6 +63,8 @@ type world struct {
 	responses map[string]string
 	// dropsSSH makes connections to port 22 time out, as behind a firewall.
 	dropsSSH atomic.Bool
+	// hasForeignFault exempts responses from the OpenAPI document, because some come from a proxy.
+	hasForeignFault atomic.Bool
 	// emptyPoolLists is how many more lists of the pools' droplets lag, and are empty.
 	emptyPoolLists atomic.Int32
 
@@ -146,7 +148,11 @@ func newWorld(t *testing.T, o dosim.Options) *world {
 			r.URL.RawQuery = "tag_name=unused"
 		}
 		answer := httptest.NewRecorder()
-		api.ServeHTTP(answer, r)
+		if w.hasForeignFault.Load() {
+			sim.Handler().ServeHTTP(answer, r)
+		} else {
+			api.ServeHTTP(answer, r)
+		}
 		if isChange && w.happens("after "+what) != nil {
 			panic(http.ErrAbortHandler)
 		}
