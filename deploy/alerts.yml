@@ -141,7 +141,7 @@ groups:
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: DigitalOcean API requests have been failing for ten minutes ({{ $labels.type }}). Droplets cannot be created or replaced.
+          summary: DigitalOcean API requests have been failing for ten minutes ({{ $labels.type }}). Scaling, healing or failover may wait.
           runbook_url: https://github.com/doproxy/doproxy/blob/main/docs/troubleshooting.md#digitalocean
       - alert: DoproxyPaused
         expr: max by (job, pool) (doproxy_conditions{type=~"cluster[.]paused|pool[.]paused"}) > 0
