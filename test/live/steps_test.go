@@ -63,8 +63,15 @@ func (r *run) checks() []check {
 		{promise, "No request fails during the replacement", noneLost},
 		{assumption, "A droplet with monitoring has CPU, memory and load metrics", r.checkMetrics(r.poolTag(), true)},
 		{assumption, "A droplet without monitoring has none", r.checkMetrics(r.balancerTag(), false)},
+
+		{step, "Pause the cluster, so that its leader does not move the reserved IP back", r.pause},
 	}
 	return append(all, (&move{run: r, limit: assignmentLag}).checks()...)
+}
+
+func (r *run) pause(ctx context.Context) error {
+	_, err := r.doproxy(ctx, "pause")
+	return err
 }
 
 func (r *run) launch(ctx context.Context) error {
