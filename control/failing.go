@@ -27,7 +27,7 @@ func (all streaks) record(c Call, err error, sent, ended time.Time) {
 func (all streaks) conditions(now time.Time) (failing []inventory.Condition, expiry time.Time) {
 	for kind, streak := range lists.ByKey(all) {
 		if until := streak.Ended.Add(streakMemory); streak.IsLasting() && now.Before(until) {
-			failing = append(failing, streak.Condition(kind))
+			failing = append(failing, streak.Condition(inventory.EventCallFailing, kind))
 			expiry = timing.Sooner(expiry, until)
 		}
 	}

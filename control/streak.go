@@ -55,15 +55,11 @@ func (s Streak) Err() error {
 	return fmt.Errorf("%d attempts failed, most recently: %w", s.Failures, s.Last)
 }
 
-// CallParameter is the parameter of a Streak's condition that has the kind of call.
-const CallParameter = "call"
-
 // Condition describes a lasting streak of a kind of call, such as "create droplets".
-func (s Streak) Condition(kind string) inventory.Condition {
+func (s Streak) Condition(t inventory.EventType, kind string) inventory.Condition {
 	return inventory.Condition{
-		Key: string(inventory.EventCloudUnavailable) + " " + kind, Type: inventory.EventCloudUnavailable,
-		Message:    "calls to DigitalOcean fail, and are retried: " + strings.TrimSuffix(s.Err().Error(), "."),
-		Fix:        cloud.StatusPageFix,
-		Parameters: map[string]string{CallParameter: kind},
+		Key: string(t) + " " + kind, Type: t,
+		Message: "calls to DigitalOcean fail, and are retried: " + strings.TrimSuffix(s.Err().Error(), "."),
+		Fix:     cloud.StatusPageFix,
 	}
 }

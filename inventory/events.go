@@ -34,6 +34,7 @@ const (
 	EventStoreUnreachable    EventType = "store.unreachable"
 	EventNoLeader            EventType = "cluster.leaderless"
 	EventCloudUnavailable    EventType = "cloud.unavailable"
+	EventCallFailing         EventType = "cloud.call_failing"
 	EventNodeBehind          EventType = "node.behind"
 	EventVersionSkew         EventType = "node.version_skew"
 	EventPoolDown            EventType = "pool.down"

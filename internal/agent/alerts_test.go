@@ -172,7 +172,7 @@ var troubles = []struct {
 		}
 		r.record(c, 10*time.Minute)
 		return err
-	}, []string{"DoproxyCloudRefuses", "DoproxyNodeSilent", "DoproxyReservedIPWithoutHolder"}},
+	}, []string{"DoproxyNodeSilent", "DoproxyReservedIPWithoutHolder"}},
 	{"an application dies", agenttest.Options{}, func(c *agenttest.Cluster, r recording) error {
 		var errs []error
 		for _, d := range c.State().PoolDroplets("web") {

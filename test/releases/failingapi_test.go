@@ -102,6 +102,20 @@ func TestFailingCreatesStayReportedAfterARestart(t *testing.T) {
 	})
 }
 
+func TestInheritedFailureExpiresWhileALimitHoldsTheRetry(t *testing.T) {
+	run(t, shop("min: 1, max: 2"), func(s site) {
+		end := s.failCreates()
+		s.expect(7, "scale shop=2 --timeout 3m", serverError)
+		s.expect(0, "apply -f "+s.file("limits: {droplets: 1}\n"))
+		end()
+		s.Nodes[0].TryRestart()
+
+		time.Sleep(10 * time.Minute)
+		s.wantOmitted("status", "warning cloud.unavailable")
+		s.wantDroplets(1)
+	})
+}
+
 func TestOneFailedCreateIsNoProblem(t *testing.T) {
 	run(t, shop("min: 1, max: 30"), func(s site) {
 		s.inject(dosim.Fault{Method: http.MethodPost, Path: "/v2/droplets", Kind: dosim.FaultError, Count: 2})
@@ -174,7 +188,7 @@ func TestOtherFailingCallsAreReported(t *testing.T) {
 		end := s.failCalls(http.MethodDelete, "/v2/droplets/*", dosim.Before)
 		s.expect(0, "scale shop=1 --no-wait")
 		time.Sleep(20 * time.Second)
-		s.wantMatch("status", s.expect(0, "status"), "problem: warning cloud.unavailable.*deleting droplet.*"+serverError)
+		s.wantMatch("status", s.expect(0, "status"), "problem: warning cloud.call_failing.*deleting droplet.*"+serverError)
 
 		end()
 		s.expect(0, "scale shop=1")

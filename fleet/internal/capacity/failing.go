@@ -19,10 +19,10 @@ func (gr *grower) awaitRetry(m *draft.Droplet) bool {
 	return gr.notes.WaitUntil(gr.view.FailedCreates(m.Droplet).RetryAt(settings.RetryMin, settings.RetryMax))
 }
 
-// isCurrent reports whether a streak still says something about the API, and schedules a plan for when it no longer does. A retry that is
-// long overdue waits for something else, such as a limit.
-func (gr *grower) isCurrent(streak control.Streak) bool {
-	return gr.notes.WaitUntil(streak.Ended.Add(gr.view.Settings.RetryMax + overdueAfter))
+// awaitExpiry schedules a plan for when a failure says nothing about the API any more. It returns false if that time has come: a retry
+// that is long overdue waits for something else, such as a limit.
+func (gr *grower) awaitExpiry(failed time.Time) bool {
+	return gr.notes.WaitUntil(failed.Add(gr.view.Settings.RetryMax + overdueAfter))
 }
 
 // reportFailingCreates raises a condition while the pool waits for a droplet whose create calls keep failing.
@@ -34,7 +34,7 @@ func (gr *grower) reportFailingCreates() {
 			continue
 		}
 		inherited = cmp.Or(inherited, gr.view.InheritedFailure(m.Droplet))
-		if streak := gr.view.FailedCreates(m.Droplet); gr.isCurrent(streak) && streak.Failures > longest.Failures {
+		if streak := gr.view.FailedCreates(m.Droplet); gr.awaitExpiry(streak.Ended) && streak.Failures > longest.Failures {
 			longest = streak
 		}
 	}
@@ -42,11 +42,11 @@ func (gr *grower) reportFailingCreates() {
 	isOverdue := longest.Failures == 1 && !gr.notes.WaitUntil(longest.Ended.Add(overdueAfter))
 	switch {
 	case longest.IsLasting() || isOverdue:
-		c := longest.Condition("create droplets")
+		c := longest.Condition(inventory.EventCloudUnavailable, "create droplets")
 		c.Pool = gr.pool.Name()
 		c.Key += " " + c.Pool
 		gr.notes.Conditions = append(gr.notes.Conditions, c)
-	case inherited != nil:
+	case inherited != nil && gr.awaitExpiry(gr.view.Term):
 		gr.notes.Conditions = append(gr.notes.Conditions, *inherited)
 	}
 }

@@ -34,6 +34,13 @@ var cloudTypes = []Entry{
 		Paging:    Paging{AddsImpact: true},
 	},
 	{
+		Type: inventory.EventCallFailing, Kind: Condition, Severity: Warning,
+		Meaning:   "DigitalOcean's API works, but one kind of call other than a create keeps failing. It is retried.",
+		Fix:       "Check DigitalOcean's status page.",
+		Traits:    VisibleToAll,
+		SymptomOf: []inventory.EventType{TokenRejected},
+	},
+	{
 		Type: BudgetCreate, Kind: Condition, Severity: Info,
 		Meaning: "Creates wait because the remaining API rate limit is reserved for urgent calls.",
 		Fix:     noFix,

@@ -179,7 +179,7 @@ func hasOpenOutage(st *inventory.State, pool string) bool {
 // cloudCause returns the failure of DigitalOcean's API that keeps a pool from replacing the droplets that it lacks, if there is one.
 func cloudCause(st *inventory.State, p *inventory.Pool, problems []inventory.Condition) inventory.Condition {
 	i := slices.IndexFunc(problems, func(c inventory.Condition) bool {
-		isOfWholeAPI := c.Pool == "" && !isOfOneCall(c)
+		isOfWholeAPI := c.Pool == ""
 		return c.Type == inventory.EventCloudUnavailable && (c.Pool == p.Name || isOfWholeAPI)
 	})
 	if count, _ := CountServing(st, p.Name); i < 0 || int(count) >= p.Desired {

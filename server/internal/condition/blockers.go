@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/cloud"
-	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/eligibility"
 	"github.com/doproxy/doproxy/internal/model/launchedetcd"
@@ -134,14 +133,11 @@ func ReportedFor(st *inventory.State, pool string) []inventory.Condition {
 
 // isStale reports whether the inventory has overtaken a condition of the leader's report.
 func isStale(st *inventory.State, c inventory.Condition) bool {
-	if isOfOneCall(c) {
+	if c.Type == inventory.EventCloudUnavailable || c.Type == inventory.EventCallFailing {
 		return st.Report.CloudError != "" // cloudFailure speaks for all calls
 	}
 	return isStaleStall(st, c) || isStaleRelease(st, c) || eligibility.IsStaleDiagnosis(st, c)
 }
-
-// isOfOneCall reports whether c says that one kind of call to DigitalOcean keeps failing.
-func isOfOneCall(c inventory.Condition) bool { return c.Parameters[control.CallParameter] != "" }
 
 // isStaleStall reports whether c is the stall of a rollout that has since ended or progressed.
 func isStaleStall(st *inventory.State, c inventory.Condition) bool {
