@@ -212,6 +212,7 @@ func (a *agent) parts() ([]part, error) {
 		{"abstention", a.yieldOtherStore},
 		{"expiry", func(ctx context.Context) error { return a.watchExpiry(ctx, n.reporter) }},
 		{"etcd", func(ctx context.Context) error { return a.watchEtcd(ctx, n.reporter) }},
+		{"etcd members", a.followEtcdMembers},
 		{"size", a.keepSizeRecorded},
 		{"voters", a.watchVoters},
 		{"certificates", func(ctx context.Context) error { return api.KeepCertificates(ctx, a.hosts()) }},

@@ -42,6 +42,7 @@ type leader struct {
 	account *digitalocean.Account // its scopes are optional, so watchScopes does not see its calls
 	probes  *probes.Scheduler
 	members func(context.Context) (inventory.Membership, error) // of the store; nil with etcd
+	resign  context.CancelCauseFunc                             // ends the term
 }
 
 func (a *agent) newLeader(uid string) (*leader, error) {
@@ -80,7 +81,7 @@ func (l *leader) controllers() ([]control.Controller, error) {
 	}
 
 	all.controllers = append(all.controllers,
-		a.balancers(l.client),
+		a.balancers(l.client, l.resign),
 		a.secrets.Controller(),
 		worker.New(a.keys, a.o.Units),
 		jobs.New(a.keys, a.o.Units),

@@ -121,15 +121,15 @@ func (a *agent) leadWhileAble(ctx context.Context, term election.Term) error {
 	defer resign(nil)
 	handover.Go(func() { a.handOverWithoutAPI(ctx, resign) })
 
-	err := a.lead(ctx, term)
-	if errors.Is(context.Cause(ctx), errNoAPI) {
-		return errNoAPI
+	err := a.lead(ctx, term, resign)
+	if cause := context.Cause(ctx); errors.Is(cause, errNoAPI) || errors.Is(cause, errLeaving) {
+		return cause
 	}
 	return err
 }
 
 // lead runs the controllers for one term, for the cluster whose UID the inventory has when the term begins.
-func (a *agent) lead(ctx context.Context, term election.Term) error {
+func (a *agent) lead(ctx context.Context, term election.Term, resign context.CancelCauseFunc) error {
 	state, err := a.mirror.WaitRevision(ctx, term.Created)
 	if err != nil {
 		return err
@@ -145,6 +145,7 @@ func (a *agent) lead(ctx context.Context, term election.Term) error {
 	if err != nil {
 		return err
 	}
+	l.resign = resign
 	controllers, err := l.controllers()
 	if err != nil {
 		return err

@@ -115,6 +115,8 @@ func (o *Options) setDefaults() {
 	}
 	if o.Config.Store == config.StoreRaft {
 		o.Membership = o.Raft
-		o.Installer = balancers.SSHInstaller{Dial: (&net.Dialer{}).DialContext, JoinToken: o.Raft.Token, Files: o.Config.NodeFiles}
+		o.Installer = balancers.SSHInstaller{
+			Dial: (&net.Dialer{}).DialContext, Join: balancers.JoinWithToken(o.Raft.Token), Files: o.Config.NodeFiles,
+		}
 	}
 }

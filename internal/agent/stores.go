@@ -36,7 +36,7 @@ func HasCluster(ctx context.Context, cfg *config.Config) (bool, error) {
 		return true, nil
 	}
 
-	store, err := dialEtcd(cfg.Etcd)
+	store, err := dialEtcd(cfg)
 	if err != nil {
 		return false, err
 	}
@@ -54,7 +54,7 @@ func HasCluster(ctx context.Context, cfg *config.Config) (bool, error) {
 func (o *Options) openStores() error {
 	cfg := o.Config
 	if cfg.Etcd != nil {
-		store, err := dialEtcd(cfg.Etcd)
+		store, err := dialEtcd(cfg)
 		if err != nil {
 			return err
 		}
@@ -85,23 +85,32 @@ func (o *Options) openStores() error {
 
 // sharedConfiguration returns what a node begins with that is about to join.
 func sharedConfiguration(cfg *config.Config) (c raft.Configuration, err error) {
-	data, err := os.ReadFile(cfg.File)
+	shared, err := sharedSettings(cfg)
 	if err != nil {
 		return c, err
 	}
-	file, err := config.Decode(cfg.File, data)
-	if err != nil {
-		return c, err
-	}
-	shared := file.Shared()
 	c.File, err = shared.YAML()
 	c.DigitalOceanToken = savedToken(cfg)
 	return c, err
 }
 
-func dialEtcd(c *config.Etcd) (*etcd.Store, error) {
+// sharedSettings returns the part of this node's doproxy.yml that all nodes have.
+func sharedSettings(cfg *config.Config) (*config.File, error) {
+	data, err := os.ReadFile(cfg.File)
+	if err != nil {
+		return nil, err
+	}
+	file, err := config.Decode(cfg.File, data)
+	if err != nil {
+		return nil, err
+	}
+	return new(file.Shared()), nil
+}
+
+func dialEtcd(cfg *config.Config) (*etcd.Store, error) {
+	c := cfg.Etcd
 	return etcd.Dial(etcd.Config{
-		Endpoints: c.Endpoints, Username: c.Username, Password: string(c.Password),
+		Endpoints: etcdEndpoints(cfg), Username: c.Username, Password: string(c.Password),
 		TLSFiles: etcd.TLSFiles{CA: c.CAFile, Cert: c.CertFile, Key: c.KeyFile},
 	})
 }

@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -42,6 +43,7 @@ type member struct {
 	closedAt time.Time // when the last of them was closed, or when the store was dialed
 	err      error     // of the last connection that failed before a response
 	failedAt time.Time
+	isFormer bool // it is no endpoint any more
 }
 
 // recentError returns why connections to the member fail, or nil if that is unknown.
@@ -61,12 +63,29 @@ func newConnections(cfg Config) (*connections, error) {
 	if c.usesTLS {
 		c.TransportCredentials = grpccredentials.NewTLS(cfg.TLS)
 	}
-	for _, endpoint := range cfg.Endpoints {
-		if u, err := url.Parse(endpoint); err == nil && (u.Scheme == "http" || u.Scheme == "https") {
-			c.members[u.Host] = member{closedAt: time.Now()}
-		}
-	}
+	c.expect(cfg.Endpoints)
 	return c, c.loader.load().Err
+}
+
+// expect sets the endpoints to which there should be a connection.
+func (c *connections) expect(endpoints []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for host, m := range c.members {
+		m.isFormer = true
+		c.members[host] = m
+	}
+
+	for _, endpoint := range endpoints {
+		u, err := url.Parse(endpoint)
+		if err != nil || u.Scheme != "http" && u.Scheme != "https" {
+			continue
+		}
+		m := c.members[u.Host]
+		m.isFormer = false
+		m.closedAt = cmp.Or(m.closedAt, time.Now())
+		c.members[u.Host] = m
+	}
 }
 
 // usesTLS follows etcd's client, in which the scheme of the first endpoint decides for all (clientv3, dialWithBalancer).
@@ -186,6 +205,9 @@ func (c *connections) unreachable() (endpoints []UnreachableEndpoint, isAnyOpen 
 	defer c.mu.Unlock()
 	for _, host := range slices.Sorted(maps.Keys(c.members)) {
 		m := c.members[host]
+		if m.isFormer {
+			continue
+		}
 		if m.open > 0 {
 			isAnyOpen = true
 			continue

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"net"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -21,6 +22,8 @@ type Config struct {
 	Username  string      // empty without etcd's own authentication
 	Password  string
 	Timeout   time.Duration // of one call; default DefaultTimeout
+	// Dial connects to a member's host and port, if that takes a tunnel.
+	Dial func(ctx context.Context, address string) (net.Conn, error)
 }
 
 // Dial returns a Store on the cluster at these endpoints. It does not wait for etcd: calls
@@ -46,17 +49,11 @@ func Dial(cfg Config) (*Store, error) {
 	s.connections = connections
 	s.close = func() error {
 		cancel()
-		for _, e := range s.endpoints {
-			_ = e.conn.Close()
-		}
+		closeEndpoints(s.currentEndpoints(), nil)
 		return client.Close()
 	}
-	for _, url := range cfg.Endpoints {
-		conn, err := client.Dial(url)
-		if err != nil {
-			return nil, errors.Join(err, s.Close())
-		}
-		s.endpoints = append(s.endpoints, endpoint{url: url, conn: conn})
+	if err := s.setEndpoints(cfg.Endpoints); err != nil {
+		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
 }
@@ -75,6 +72,9 @@ func newClient(ctx context.Context, cfg Config, connections *connections) (*clie
 		grpc.WithTransportCredentials(connections), // replaces the client's own, which come earlier (clientv3, dial)
 		grpc.WithDisableServiceConfig(),            // that of the client's resolver, which names round robin
 		grpc.WithDefaultServiceConfig(`{"loadBalancingPolicy": "` + balancerName + `"}`)}
+	if cfg.Dial != nil {
+		options = append(options, grpc.WithContextDialer(cfg.Dial))
+	}
 	c := newCredentials(cfg.Username, cfg.Password)
 	if cfg.Username != "" {
 		options = append(options, grpc.WithChainUnaryInterceptor(c.interceptUnary), grpc.WithChainStreamInterceptor(c.interceptStream))

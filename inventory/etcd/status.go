@@ -12,7 +12,6 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"google.golang.org/grpc"
 
 	"github.com/doproxy/doproxy/internal/model/etcdhealth"
 	"github.com/doproxy/doproxy/internal/model/lists"
@@ -20,12 +19,6 @@ import (
 
 // statusTimeout bounds all requests to one endpoint. A command waits for them.
 const statusTimeout = 2 * time.Second
-
-// endpoint is a connection to a single member. It opens at its first call.
-type endpoint struct {
-	url  string
-	conn *grpc.ClientConn
-}
 
 // endpointStatus is what one endpoint says of itself and of the cluster.
 type endpointStatus struct {
@@ -41,9 +34,10 @@ func (s *Store) Status(ctx context.Context) etcdhealth.Status {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 
-	all := make([]endpointStatus, len(s.endpoints))
+	endpoints := s.currentEndpoints()
+	all := make([]endpointStatus, len(endpoints))
 	var calls sync.WaitGroup
-	for i, e := range s.endpoints {
+	for i, e := range endpoints {
 		calls.Go(func() { all[i] = s.queryEndpoint(ctx, e) })
 	}
 	calls.Wait()

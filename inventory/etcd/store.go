@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -35,6 +36,8 @@ type Store struct {
 	renewalBudget hedgeBudget
 
 	connections *connections // nil if the client is the caller's
+
+	endpointsMu sync.Mutex
 	endpoints   []endpoint
 }
 

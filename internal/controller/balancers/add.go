@@ -33,6 +33,10 @@ func (p *planner) add(reason string, c census, old inventory.Machine) {
 	if p.seen.installErr != nil { // choose reports it
 		return
 	}
+	if o := p.seen.obstacle; o.Why != "" {
+		p.block(reason+", but "+o.Why, o.Fix)
+		return
+	}
 	ordinal := p.record.LastOrdinal
 	for name := range p.state.Members.Keys() {
 		ordinal = max(ordinal, provision.Ordinal(p.record.Cluster, name))

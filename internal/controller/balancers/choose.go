@@ -233,11 +233,12 @@ func (p *planner) reasonsToReplace(m inventory.Machine) (toAdd, toRemove string)
 	return "", fmt.Sprintf("load_balancers.count is %d", p.settings.Count)
 }
 
-// removalRank orders machines for removal, lowest first: outdated ones, then expired ones, then drained ones, then those without
-// clients, then followers. A rollout therefore moves a reserved IP only once.
+// removalRank orders machines for removal, lowest first: those without a member of the store, then outdated ones, then expired ones, then
+// drained ones, then those without clients, then followers. A rollout therefore moves a reserved IP only once.
 func (p *planner) removalRank(m inventory.Machine) (rank int) {
+	member, _ := p.storeMember(m)
 	for _, isKept := range []bool{
-		p.settings.Matches(m), !p.isExpired(m), !p.isDrained(m), isRouted(p.state, m.Name), m.Name == p.state.Leader.Name,
+		member.Node != "", p.settings.Matches(m), !p.isExpired(m), !p.isDrained(m), isRouted(p.state, m.Name), m.Name == p.state.Leader.Name,
 	} {
 		if rank *= 2; isKept {
 			rank++

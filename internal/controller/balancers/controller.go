@@ -3,6 +3,7 @@ package balancers
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/remote/provision"
 	"github.com/doproxy/doproxy/inventory"
+	"github.com/doproxy/doproxy/inventory/etcd"
 )
 
 const (
@@ -20,7 +22,7 @@ const (
 	maxObservationAge = 2 * busyPoll
 )
 
-// Store is the integrated store. *raft.Node implements it.
+// Store is a store whose members are the load balancers. *raft.Node and *Etcd implement it.
 type Store interface {
 	inventory.Sealer
 	Members(ctx context.Context) (inventory.Membership, error)
@@ -40,12 +42,17 @@ type Account interface {
 type Options struct {
 	Keys      inventory.Keys
 	Account   Account
-	Store     Store // nil with etcd
+	Store     Store // nil with an etcd that launch did not install
 	Installer Installer
 	Dial      provision.Dialer
 	// SaveAuditLog must succeed before a machine leaves the store. It may be nil.
 	SaveAuditLog func(context.Context, *inventory.State, inventory.Machine) error
+	// CheckAddition returns what keeps the store from taking another member while some machines are down. It may be nil.
+	CheckAddition func(ctx context.Context, down []string) (Obstacle, error)
 }
+
+// Obstacle is what the operator must correct before a change. The zero value is none.
+type Obstacle struct{ Why, Fix string }
 
 // New returns the controller for one term of leadership.
 func New(o Options) control.Controller {
@@ -88,12 +95,8 @@ func (c *controller) plan(v control.View) control.Plan {
 		return reporting(blocked("the inventory is in etcd", "migrate to the integrated store, or set load_balancers.disabled"))
 	}
 	c.remember(v)
-	if err := c.observed.Err; err != nil {
-		retry := c.observed.Ended.Add(control.Backoff(c.failures, time.Second, waitingPoll))
-		if c.failures < 3 {
-			return c.observeAt(v, retry, c.unchanged(s))
-		}
-		return c.observeAt(v, retry, reporting(blocked(err.Error(), "")))
+	if c.observed.Err != nil {
+		return c.observeAgain(v)
 	}
 	if c.observedFor != c.trigger(s) {
 		return c.observeAt(v, v.Now, c.unchanged(s))
@@ -117,6 +120,22 @@ func (c *controller) plan(v control.View) control.Plan {
 		return out
 	}
 	return control.Plan{Groups: []control.Group{c.group(v, d)}}
+}
+
+// observeAgain follows a failed observation.
+func (c *controller) observeAgain(v control.View) control.Plan {
+	err := c.observed.Err
+	if errors.As(err, new(*etcd.MembersLockedError)) {
+		return c.observeAt(v, c.observed.Ended.Add(settlingPoll), reporting(inventory.Condition{
+			Key: string(condition.LoadBalancerChanging) + "/", Type: condition.LoadBalancerChanging, Message: err.Error(),
+		}))
+	}
+
+	retry := c.observed.Ended.Add(control.Backoff(c.failures, time.Second, waitingPoll))
+	if c.failures < 3 {
+		return c.observeAt(v, retry, c.unchanged(v.State))
+	}
+	return c.observeAt(v, retry, reporting(blocked(err.Error(), "")))
 }
 
 func reporting(conditions ...inventory.Condition) control.Plan {

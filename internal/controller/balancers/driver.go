@@ -72,7 +72,7 @@ func (d driver) create(ctx context.Context, uid string, a action) (int64, error)
 // setUp runs one of the steps that log in to a machine.
 func (d driver) setUp(ctx context.Context, s *inventory.State, a action) (hostKey string, err error) {
 	m := a.machine
-	target := Target{Name: m.Name, Address: a.address, HostKey: m.HostKey, Updates: a.updates}
+	target := Target{Name: m.Name, Address: a.address, HostKey: m.HostKey, Updates: a.updates, Lost: a.lost}
 	if target.Bootstrap, err = d.openBootstrap(ctx, m); err != nil {
 		if a.step == stepRevoke && errors.Is(err, inventory.ErrSecretLost) { // the key is unusable, and this node may be the only survivor
 			return "", nil

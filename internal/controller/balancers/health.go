@@ -104,8 +104,10 @@ func (p *planner) peer(region string) (newest cloud.Droplet) {
 // storeMember returns a machine's member of the store, which is zero if it has none, and the number of voters.
 func (p *planner) storeMember(m inventory.Machine) (member inventory.StoreMember, voters int) {
 	for _, one := range p.seen.store.Members {
-		if one.Node == m.Name {
+		isUnstarted := one.Node == "" && m.Bootstrap != nil // etcd learns a member's name when it starts
+		if one.Node == m.Name || isUnstarted && member.Node == "" {
 			member = one
+			member.Node = m.Name
 		}
 		if one.Voter {
 			voters++

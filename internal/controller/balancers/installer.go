@@ -22,6 +22,8 @@ type Target struct {
 	Bootstrap Bootstrap
 	HostKey   string // from PrepareHostKey
 	Updates   provision.Updates
+	// Lost are the machines that need a replacement.
+	Lost []string
 }
 
 // Installer sets up new machines. Every method can be repeated, also by another leader.
@@ -36,10 +38,24 @@ type Installer interface {
 	Revoke(ctx context.Context, t Target) error
 }
 
+// Joiner makes a machine that has doproxy and its files a member of the store, and starts its agent.
+type Joiner func(ctx context.Context, r *provision.Remote, t Target, reserved []netip.Addr) error
+
+// JoinWithToken returns the Joiner of the integrated store.
+func JoinWithToken(create func(ctx context.Context, ttl time.Duration) (string, time.Time, error)) Joiner {
+	return func(ctx context.Context, r *provision.Remote, _ Target, reserved []netip.Addr) error {
+		token, _, err := create(ctx, setupTimeout/2)
+		if err != nil {
+			return fmt.Errorf("creating a join token: %w", err)
+		}
+		return r.Join(ctx, token, reserved, func(string) {})
+	}
+}
+
 // SSHInstaller sets up machines as `doproxy launch` does, with this node's program and files.
 type SSHInstaller struct {
-	Dial      provision.Dialer
-	JoinToken func(ctx context.Context, ttl time.Duration) (string, time.Time, error)
+	Dial provision.Dialer
+	Join Joiner
 	// Files returns the absolute paths of the files and directories that doproxy.yml refers to.
 	Files func() ([]string, error)
 }
@@ -98,11 +114,7 @@ func (i SSHInstaller) Install(ctx context.Context, t Target, reserved []netip.Ad
 	if err := r.CopyFiles(ctx, files); err != nil {
 		return err
 	}
-	token, _, err := i.JoinToken(ctx, setupTimeout/2)
-	if err != nil {
-		return fmt.Errorf("creating a join token: %w", err)
-	}
-	return r.Join(ctx, token, reserved, func(string) {})
+	return i.Join(ctx, r, t, reserved)
 }
 
 func (i SSHInstaller) installProgram(ctx context.Context, t Target) error {

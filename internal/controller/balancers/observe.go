@@ -15,6 +15,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/internal/keyring/sealing"
+	"github.com/doproxy/doproxy/internal/model/launchedetcd"
 	"github.com/doproxy/doproxy/internal/remote/provision"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -34,7 +35,8 @@ type observation struct {
 	listening    map[string]bool
 	store        inventory.Membership
 	needsSealing bool
-	installErr   error // from Installer.Check
+	installErr   error    // from Installer.Check
+	obstacle     Obstacle // to an addition; only while no machine is changing
 }
 
 // hasCurrentDroplets reports whether the droplets need not be read again. Between its boot and its deletion, a changing machine waits for
@@ -67,9 +69,30 @@ func (d driver) observe(ctx context.Context, s *inventory.State, last *observati
 			}
 		}
 	}
+	if o.obstacle, err = d.checkAddition(ctx, s); err != nil {
+		return nil, err
+	}
 	o.needsSealing = sealing.IsPending(d.Store, s)
 	o.store, err = d.Store.Members(ctx)
 	return o, cmp.Or(err, ctx.Err())
+}
+
+// checkAddition returns what keeps the store from taking another member.
+func (d driver) checkAddition(ctx context.Context, s *inventory.State) (Obstacle, error) {
+	if d.CheckAddition == nil || s.Machines.Changing() != "" {
+		return Obstacle{}, nil
+	}
+	if name := launchedetcd.OutdatedNode(s); name != "" {
+		return Obstacle{Why: name + " runs an older version of doproxy", Fix: "run `doproxy upgrade`"}, nil
+	}
+
+	var down []string
+	for _, m := range s.Machines.All() {
+		if !isServing(s, m.Name) {
+			down = append(down, m.Name)
+		}
+	}
+	return d.CheckAddition(ctx, down)
 }
 
 func (d driver) observeDroplets(ctx context.Context, s *inventory.State, o *observation) error {

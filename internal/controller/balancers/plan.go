@@ -50,6 +50,7 @@ type action struct {
 	template     inventory.Template
 	isImageInUse bool
 	updates      provision.Updates // for stepInstall
+	lost         []string          // for stepInstall
 }
 
 // result is what an action returns. Each step sets at most one field.
@@ -208,6 +209,9 @@ func (p *planner) hasSucceeded(s step, m inventory.Machine) bool {
 func (p *planner) start(s step, m inventory.Machine) {
 	if !p.isLast(s, m) || p.now.Sub(p.last[m.Name].ended) >= p.out.poll {
 		p.out.action = &action{step: s, machine: m, address: p.seen.droplets[m.Droplet].PrivateIPv4, updates: p.updates()}
+		for _, lost := range p.takeCensus().lost {
+			p.out.action.lost = append(p.out.action.lost, lost.Name)
+		}
 	}
 }
 

@@ -87,10 +87,6 @@ func statusOf(ctx context.Context, r dialer) *pb.GetStatusResponse {
 	return s
 }
 
-// foundFlags are for the machine that begins the cluster. Other clusters in the account are no obstacle, since checkNotExisting has ruled
-// out this one, and awaitPools waits for the pools once all machines have joined.
-const foundFlags = " --force --no-wait"
-
 // join has another machine join the cluster of a member.
 func (l *launcher) join(ctx context.Context, r, member *provision.Remote) error {
 	if l.hasEtcd {
@@ -112,14 +108,6 @@ func (l *launcher) join(ctx context.Context, r, member *provision.Remote) error 
 		return err
 	}
 	return l.folder.changeMachine(r.Name, func(m *machineRecord) { m.MustRejoin = false })
-}
-
-// setUp runs `doproxy setup` on a machine that needs no join token, with a secret that nobody but it reads.
-func (l *launcher) setUp(ctx context.Context, r *provision.Remote, secret, args string) error {
-	if err := r.Setup(ctx, foundFlags+setupFlagsFor(secret)+args, secret, l.progressOf(r.Name)); err != nil {
-		return err
-	}
-	return l.folder.changeMachine(r.Name, func(m *machineRecord) { m.IsReady = true })
 }
 
 // answerTime is how long a new address may take to lead to a load balancer.

@@ -92,7 +92,7 @@ func (l *launcher) joinOnEtcd(ctx context.Context, r, member *provision.Remote) 
 	settings := api.SettingsFromProto(cmp.Or(statusOf(ctx, member).GetSettings(), &pb.Settings{}))
 	args := provision.ReservedFlags(settings.Ingress.ReservedIPs)
 	if l.folder.machine(r.Name).IsReady && !isUnconfigured(ctx, r) { // only its agent is down, and its own settings stay
-		return l.setUp(ctx, r, token, args)
+		return r.SetUpWithToken(ctx, token, args, l.progressOf(r.Name))
 	}
 	return l.setUpWith(ctx, r, token, args, text)
 }
@@ -117,11 +117,15 @@ func readNodeSettings(ctx context.Context, r *provision.Remote) (*config.File, s
 	return f, chain.Resolve(cmp.Or(f.Token.Reveal(), secret.TokenIn(configured))), err
 }
 
-// updateEndpoints gives each agent the current members, one agent at a time.
-func (l *launcher) updateEndpoints(ctx context.Context) error {
+// updateEndpoints gives each agent the current members, one agent at a time, unless the agents learn them from etcd.
+func (l *launcher) updateEndpoints(ctx context.Context, member *provision.Remote) error {
 	if !l.hasEtcd {
 		return nil
 	}
+	if isOutdated, err := l.etcd.hasOutdatedNode(ctx, member); err != nil || !isOutdated {
+		return err
+	}
+
 	for _, h := range l.etcd.hosts {
 		err := writeEndpoints(ctx, h.Remote, l.etcd.settings().Endpoints)
 		if err == nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/internal/model/etcdrepair"
 	"github.com/doproxy/doproxy/internal/remote/etcdhost"
+	"github.com/doproxy/doproxy/inventory"
 )
 
 const etcdPlace = "etcd"
@@ -22,6 +23,10 @@ type etcdCluster struct {
 	*invocation
 	hosts    []etcdhost.Host // all load balancers
 	hasAgent bool            // any of them was set up before this run
+
+	// Both are set by lockMembers.
+	members *etcdhost.Cluster
+	lock    *inventory.Lease
 }
 
 // prepareEtcd gives every load balancer a working etcd member, if the cluster has that store.
@@ -83,12 +88,16 @@ func (c *etcdCluster) reconcile(ctx context.Context, isNewStore bool) error {
 		return err
 	}
 
-	return onEachHost(c.hosts, func(_ int, h etcdhost.Host) error {
+	if err := onEachHost(c.hosts, func(_ int, h etcdhost.Host) error {
 		if err := c.awaitQuorum(ctx, h); err != nil {
 			return err
 		}
-		return h.EndBootstrap(ctx)
-	})
+		return errors.Join(h.EndBootstrap(ctx), h.ShareCA(ctx))
+	}); err != nil {
+		return err
+	}
+	_, err = c.lockMembers(ctx, c.hosts[0])
+	return err
 }
 
 // onEachHost calls do concurrently.
@@ -146,8 +155,8 @@ func (c *etcdCluster) bootstrap(ctx context.Context) error {
 	return onEachHost(c.hosts, func(_ int, h etcdhost.Host) error { return h.Start(ctx) })
 }
 
-// maxRepairStages allows for a start, a recovery and the final stage.
-const maxRepairStages = 3
+// maxRepairStages allows for a start, a recovery, the lock and the final stage.
+const maxRepairStages = 4
 
 // repair carries out the stages of a repair, now that all machines run.
 func (c *etcdCluster) repair(ctx context.Context, mayRecover bool) error {
@@ -160,6 +169,8 @@ func (c *etcdCluster) repair(ctx context.Context, mayRecover bool) error {
 		}
 
 		switch {
+		case p.Action == etcdrepair.Reconcile && c.lock == nil: // the leader may change members until then, so the plan is made again
+			_, err = c.lockMembers(ctx, s.named(p.Via)[0])
 		case p.Action == etcdrepair.Reconcile:
 			return c.replaceMembers(ctx, s, p)
 		case p.Action == etcdrepair.Start:
@@ -181,40 +192,24 @@ func (c *etcdCluster) replaceMembers(ctx context.Context, s *etcdSurvey, p etcdr
 	via := s.named(p.Via)[0]
 	for _, m := range p.Remove {
 		c.steps.Set(etcdPlace, "removing the lost member "+cmp.Or(m.Name, strconv.FormatUint(m.ID, 16)))
-		if err := c.insist(ctx, func() error { return via.RemoveMember(ctx, m.ID) }); err != nil {
-			return err
+		if err := c.members.Remove(c.lock.Context(), m); err != nil {
+			return cmp.Or(context.Cause(c.lock.Context()), err)
 		}
 	}
 	for _, h := range s.named(p.Machines...) {
-		if err := c.addMember(ctx, via, h); err != nil {
+		locked, err := c.lockMembers(ctx, via) // a single member has no quorum until the second one has started, which can cost the lock
+		if err != nil {
+			return err
+		}
+		c.steps.Set(etcdPlace, "adding a member on "+h.Name)
+		if err := c.members.Add(locked, h); err != nil {
+			return cmp.Or(context.Cause(locked), err)
+		}
+		if err := c.awaitQuorum(ctx, h); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// addMember starts the member before it adds it. In the other order, an interruption could leave one of two voters, and so no quorum.
-func (c *etcdCluster) addMember(ctx context.Context, via, h etcdhost.Host) error {
-	ca, err := via.ReadCA(ctx)
-	if err != nil {
-		return err
-	}
-	members, err := via.ListMembers(ctx)
-	if err != nil {
-		return err
-	}
-	if err := h.Configure(ctx, etcdhost.Bootstrap{CA: ca, Members: append(members, h.Member())}); err != nil {
-		return err
-	}
-	if err := h.Start(ctx); err != nil {
-		return err
-	}
-
-	c.steps.Set(etcdPlace, "adding a member on "+h.Name)
-	if err := c.insist(ctx, func() error { return via.AddMember(ctx, h) }); err != nil {
-		return err
-	}
-	return c.awaitQuorum(ctx, h)
 }
 
 func (in *invocation) awaitQuorum(ctx context.Context, h etcdhost.Host) error {

@@ -3,12 +3,14 @@ package launch
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/model/etcdrepair"
 	"github.com/doproxy/doproxy/inventory"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
 // etcdMarker returns the marker which says that launch installed the etcd of the cluster with a uid.
@@ -41,20 +43,36 @@ func (w *spec) store() string {
 	return config.StoreRaft
 }
 
-// followEtcdSettings makes the cluster's load_balancers, which may be nil, the defaults of the flags.
-func (pl *planner) followEtcdSettings(q *request, stored *inventory.LoadBalancers, tagged []cloud.Droplet) {
+// followEtcdSettings makes the cluster's load_balancers the defaults of the flags, for a run that does the work itself. The settings and
+// the status may be nil.
+func (pl *planner) followEtcdSettings(q *request, stored *inventory.LoadBalancers, s *pb.GetStatusResponse, tagged []cloud.Droplet) {
+	pl.leaderShrinks = stored.IsEnabled()
 	stored = cmp.Or(stored, &inventory.LoadBalancers{})
 	known := pl.folder.read()
 	var existing plan
 	existing.sortDroplets(pl.cluster, &known, tagged)
+
 	count := cmp.Or(stored.Count, known.Nodes)
-	if len(existing.keep) > count { // a run that added load balancers was interrupted, or an older backup was restored
-		count = max(known.Nodes, len(existing.keep))
+	haveAllJoined := !slices.ContainsFunc(existing.keep, func(d cloud.Droplet) bool {
+		return !slices.ContainsFunc(s.GetNodes(), func(n *pb.Node) bool { return n.GetDropletId() == d.ID })
+	})
+	isLeadersSurplus := pl.leaderShrinks && haveAllJoined
+	if len(existing.keep) > count && !isLeadersSurplus { // a run that added load balancers was interrupted, or an older backup was restored
+		count = max(known.unstoredCount(), len(existing.keep))
 	}
 
+	pl.flags = inventory.LoadBalancers{Size: q.size, Image: q.image}
 	pl.nodes = cmp.Or(q.nodes, count)
 	pl.template.Size = cmp.Or(q.size, stored.Size, pl.template.Size)
 	pl.template.Image = cmp.Or(q.image, stored.Image, pl.template.Image)
+}
+
+// unstoredCount returns the --nodes of an interrupted run that the cluster's settings do not have yet, or 0.
+func (r *record) unstoredCount() int {
+	if r.LoadBalancers != nil && r.LoadBalancers.Count >= r.Nodes {
+		return 0
+	}
+	return r.Nodes
 }
 
 // checkEtcd rejects load balancers that cannot run etcd. A custom image is checked once it has booted.
@@ -71,18 +89,6 @@ func (w *spec) checkEtcd() error {
 	return nil
 }
 
-// warnOfMaxAge says that a file's load_balancers.max_age has no effect.
-func (pl *planner) warnOfMaxAge() {
-	settings := pl.shared.Settings.LoadBalancers
-	if !pl.hasEtcd || settings == nil {
-		return
-	}
-	if settings.MaxAge != nil && *settings.MaxAge > 0 {
-		pl.console.Warnf("load_balancers.max_age has no effect on etcd, where only launch replaces load balancers: remove the key, " +
-			"and see `doproxy help docs/etcd.md#replace-a-load-balancer`")
-	}
-}
-
 // repairSteps describe the repair of an existing etcd, apart from a recovery.
 func repairSteps(p *plan) (steps []string) {
 	if p.etcd.Action == etcdrepair.Start {
@@ -95,7 +101,7 @@ func repairSteps(p *plan) (steps []string) {
 		steps = append(steps, "give "+strings.Join(p.etcd.Machines, ", ")+" a new member")
 	}
 	if len(p.create) > 0 {
-		steps = append(steps, "add a member on each new load balancer, and restart the other agents in turn")
+		steps = append(steps, "add a member on each new load balancer")
 	}
 	return steps
 }
@@ -112,8 +118,5 @@ func (w *spec) etcdRows(p *plan) [][]string {
 	if len(p.create) == 0 {
 		return nil
 	}
-	return [][]string{
-		{"etcd", "a member on each load balancer, on its private address, with mutual TLS"},
-		{"replacement", "manual (load_balancers.disabled): run launch again to replace a lost load balancer"},
-	}
+	return [][]string{{"etcd", "a member on each load balancer, on its private address, with mutual TLS"}}
 }

@@ -14,14 +14,14 @@ import (
 
 func TestEtcdPlan(t *testing.T) {
 	w := newWorld(t, dosim.Options{})
-	const manual = "manual (load_balancers.disabled)"
+	const row = "a member on each load balancer"
 
 	out, _ := w.must("--region", "nyc3", "--dry-run", w.file(""))
-	checkCount(t, out, manual, 0)
+	checkCount(t, out, row, 0)
 	out, _ = w.must("--region", "nyc3", "--dry-run", "--store", "etcd", w.file(""))
-	checkCount(t, out, manual, 1)
+	checkCount(t, out, row, 1)
 	out, _ = w.must("--region", "nyc3", "--dry-run", w.file("store: etcd"))
-	checkCount(t, out, manual, 1)
+	checkCount(t, out, row, 1)
 }
 
 func TestEtcdRejectsBeforeThePurchase(t *testing.T) {
@@ -69,15 +69,4 @@ func TestEtcdVersions(t *testing.T) {
 			t.Errorf("%v: got %v, want acceptance: %t", versions, err, want)
 		}
 	}
-}
-
-func TestEtcdWarnsOfMaxAge(t *testing.T) {
-	w := newWorld(t, dosim.Options{})
-	const warning = "load_balancers.max_age has no effect"
-	file := w.file("load_balancers: {max_age: 720h}")
-
-	_, got := w.must("--region", "nyc3", "--dry-run", file)
-	checkCount(t, got, warning, 0)
-	_, got = w.must("--region", "nyc3", "--dry-run", "--store", "etcd", file)
-	checkCount(t, got, warning, 1)
 }

@@ -1,10 +1,7 @@
 package launch
 
 import (
-	"bytes"
 	"context"
-	"crypto/rand"
-	"fmt"
 	"net/netip"
 
 	"github.com/doproxy/doproxy/internal/remote/provision"
@@ -34,11 +31,10 @@ func (l *launcher) found(ctx context.Context, r *provision.Remote) error {
 	return l.setUpWith(ctx, r, l.token, " --api", text)
 }
 
-// setUpWith is setUp with the text of a doproxy.yml.
+// setUpWith runs `doproxy setup` with the text of a doproxy.yml, on a machine that needs no join token.
 func (l *launcher) setUpWith(ctx context.Context, r *provision.Remote, token, args string, text []byte) error {
-	file := "/run/doproxy-launch-" + rand.Text() // of this run alone: what another one left behind may still be at work
-	if _, err := r.Run(ctx, "umask 077 && cat >"+file, bytes.NewReader(text), nil); err != nil {
-		return fmt.Errorf("copying the configuration: %w", err)
+	if err := r.SetUpWith(ctx, text, token, args, l.progressOf(r.Name)); err != nil {
+		return err
 	}
-	return l.setUp(ctx, r, token, args+" "+file+"; code=$?; rm -f "+file+"; exit $code")
+	return l.folder.changeMachine(r.Name, func(m *machineRecord) { m.IsReady = true })
 }

@@ -83,6 +83,7 @@ func (l *launcher) carryOut(ctx context.Context, p *plan) (*outcome, error) {
 	}
 	remotes := l.prepareMachines(ctx, p)
 	defer func() {
+		l.etcd.unlockMembers(ctx)
 		for _, r := range remotes.ready {
 			r.Close()
 		}
@@ -109,15 +110,20 @@ func (l *launcher) carryOut(ctx context.Context, p *plan) (*outcome, error) {
 	if err := l.forgetLostNodes(ctx, member); err != nil {
 		return nil, err
 	}
+	if err := l.storeEtcdSettings(ctx, member); err != nil {
+		return nil, err
+	}
 	if err := l.joinAll(ctx, remotes, member); err != nil {
 		return nil, err
 	}
-	if err := l.updateEndpoints(ctx); err != nil {
+	if err := l.updateEndpoints(ctx, member); err != nil {
 		return nil, err
 	}
 	if err := l.handOver(ctx, member); err != nil {
 		return nil, err
 	}
+	l.etcd.unlockMembers(ctx)
+
 	const place = "access"
 	l.steps.Set(place, "creating a client certificate and a context for this machine")
 	if err := l.local.keepAccess(ctx, member, l.rebuilds); err != nil {

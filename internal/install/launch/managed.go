@@ -29,8 +29,9 @@ func (pl *planner) readSettings(ctx context.Context, q *request, account *observ
 		return
 	}
 	var stored *inventory.LoadBalancers
-	if member, s := pl.ssh.anyMember(ctx, tagged); member != nil {
-		member.Close()
+	member, s := pl.ssh.anyMember(ctx, tagged)
+	if member != nil {
+		defer member.Close()
 		if account.firewall(q.name) == nil && s.GetSettings().GetFirewalls().GetManaged() {
 			pl.addPoolPorts(s.GetPools(), account.firewalls)
 		}
@@ -38,8 +39,8 @@ func (pl *planner) readSettings(ctx context.Context, q *request, account *observ
 	} else if known.IsManaged {
 		stored = known.LoadBalancers
 	}
-	if pl.hasEtcd {
-		pl.followEtcdSettings(q, stored, tagged)
+	if pl.hasEtcd && !(stored.IsEnabled() && member != nil && pl.canLeaderWork(ctx, member, s, tagged)) {
+		pl.followEtcdSettings(q, stored, s, tagged)
 		return
 	}
 	if !stored.IsEnabled() {
@@ -70,23 +71,24 @@ func (l *launcher) writeSettings(ctx context.Context, member *provision.Remote, 
 	return l.folder.change(func(r *record) { r.LoadBalancers, r.IsManaged = api.SettingsFromProto(stored).LoadBalancers, true })
 }
 
+// isHandedOver reports whether an earlier run has stored load_balancers.
+func (l *launcher) isHandedOver() bool {
+	known := l.folder.read()
+	return known.LoadBalancers == nil || known.IsManaged && !l.rebuilds
+}
+
 // handOver makes a new or rebuilt cluster a managed one. It comes after the joins, so that launch and the leader never both create nodes.
 func (l *launcher) handOver(ctx context.Context, member *provision.Remote) error {
-	known, t := l.folder.read(), &l.template
-	isHandedOver := known.LoadBalancers == nil || known.IsManaged && !l.rebuilds
-	if l.hasEtcd { // the leader never takes over, and the setting only has the defaults of later runs
-		settings := &inventory.LoadBalancers{Count: known.Nodes, Size: t.Size, Image: t.Image, Disabled: true}
-		if !isHandedOver {
-			settings.SSHKeys = l.keysToStore()
-		}
-		return l.writeSettings(ctx, member, settings)
-	}
-	if isHandedOver {
+	if l.isHandedOver() {
 		return nil
 	}
+	known, t := l.folder.read(), &l.template
 	settings := *known.LoadBalancers
 	settings.Count, settings.Region, settings.Size, settings.Image = known.Nodes, t.Region, t.Size, t.Image
 	settings.SSHKeys = l.keysToStore()
+	if l.hasEtcd {
+		return l.writeEtcdSettings(ctx, member, &settings)
+	}
 	return l.writeSettings(ctx, member, &settings)
 }
 

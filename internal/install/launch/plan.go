@@ -46,6 +46,8 @@ type spec struct {
 	// stored is the setting of a managed cluster, and nil for any other. flags are the fields that this run sets in it.
 	stored *inventory.LoadBalancers
 	flags  inventory.LoadBalancers
+	// leaderShrinks says that the leader removes surplus load balancers once this run has repaired etcd.
+	leaderShrinks bool
 
 	shared  *config.Shared
 	backup  *backup // nil unless a rebuild is to restore it
@@ -124,7 +126,7 @@ func makePlan(w *spec, r *record, s *observed) (*plan, error) {
 	if nodes == 0 {
 		nodes = max(defaultNodes, r.Nodes, len(p.keep))
 	}
-	if w.stored == nil && nodes < len(p.keep) {
+	if w.stored == nil && !w.leaderShrinks && nodes < len(p.keep) {
 		return nil, refused(fmt.Sprintf("%s has %d load balancers, and launch cannot reduce that number", w.name, len(p.keep)),
 			w.shrinkFix(p.keep[len(p.keep)-1].Name, nodes)...)
 	}

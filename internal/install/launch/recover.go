@@ -125,6 +125,9 @@ func (rec *recovery) checkStore(ctx context.Context, p *plan, mayDefer bool) err
 	if p.rebuilds = known.IsRebuilding; p.rebuilds { // an earlier run was interrupted
 		return nil
 	}
+	if rec.hasEtcd && rec.isManaged { // only an etcd with a quorum is left to the leader
+		return nil
+	}
 	if rec.hasEtcd {
 		return rec.checkEtcd(ctx, p, mayDefer)
 	}

@@ -66,7 +66,6 @@ func (pl *planner) showPlan(p *plan) {
 		pl.console.Warnf("--admin-from must include this machine's public address, or you lose SSH and API access until you run launch " +
 			"with a network that does")
 	}
-	pl.warnOfMaxAge()
 	if len(p.otherAdmins) > 0 {
 		pl.console.Warnf("firewall rules that launch did not create still admit %s to SSH or the API", strings.Join(p.otherAdmins, ", "))
 	}

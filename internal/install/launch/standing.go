@@ -71,12 +71,3 @@ func (w *spec) checkClusterToken() error {
 	}
 	return refused("the DigitalOcean token "+secret.OAuthProblem, secret.PersonalTokenFix, secret.AllowOAuthFix)
 }
-
-// setupFlagsFor returns the shell text with which `doproxy setup` accepts a token that launch has checked, or that the cluster already
-// uses. The flag is taken from the help, because a repair installs the cluster's version, which may predate it.
-func setupFlagsFor(token string) string {
-	if !secret.IsOAuthToken(token) {
-		return ""
-	}
-	return " $(/usr/bin/doproxy setup --help | grep -o -m 1 -e --" + secret.AllowOAuthFlag + ")"
-}

@@ -1,4 +1,4 @@
-// Package launchedetcd has the advice for a cluster whose etcd `doproxy launch` installed. Only launch can change its load balancers.
+// Package launchedetcd has the advice for a cluster whose etcd `doproxy launch` installed.
 package launchedetcd
 
 import "github.com/doproxy/doproxy/inventory"
@@ -8,6 +8,16 @@ func Name(st *inventory.State) string {
 	for m := range st.Members.Values() {
 		if m.LaunchedAs != "" {
 			return m.LaunchedAs
+		}
+	}
+	return ""
+}
+
+// OutdatedNode returns a live node that would not learn of a new member without a restart, or "".
+func OutdatedNode(st *inventory.State) string {
+	for _, n := range st.SortedNodes() {
+		if n.Features <= inventory.MinLevel {
+			return n.Name
 		}
 	}
 	return ""

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"time"
 
 	"github.com/doproxy/doproxy/internal/keyring/pki"
@@ -50,12 +51,42 @@ func (h Host) ReadCA(ctx context.Context) (pki.CA, error) {
 		return pki.CA{}, err
 	}
 
+	ca, err := decodeCA(certPEM, keyPEM)
+	if err != nil {
+		return ca, fmt.Errorf("%s: %w", h.Name, err)
+	}
+	return ca, nil
+}
+
+// LoadCA returns the CA of this machine's member.
+func LoadCA() (pki.CA, error) {
+	certPEM, certErr := os.ReadFile(CAFile)
+	keyPEM, keyErr := os.ReadFile(caKeyFile)
+	if err := errors.Join(certErr, keyErr); err != nil {
+		return pki.CA{}, err
+	}
+	return decodeCA(certPEM, keyPEM)
+}
+
+func decodeCA(certPEM, keyPEM []byte) (pki.CA, error) {
 	cert, certErr := pki.DecodeCertificate(certPEM)
 	key, keyErr := pki.DecodeKey(keyPEM)
 	if err := errors.Join(certErr, keyErr); err != nil {
-		return pki.CA{}, fmt.Errorf("%s: etcd's CA in %s: %w", h.Name, configDir, err)
+		return pki.CA{}, fmt.Errorf("etcd's CA in %s: %w", configDir, err)
 	}
 	return pki.LoadCA(cert, key)
+}
+
+// ShareCA lets the agent read the CA's key, which earlier versions kept from it.
+func (h Host) ShareCA(ctx context.Context) error {
+	_, err := h.run(ctx, "configuring etcd", "chgrp doproxy "+caKeyFile+" && chmod 640 "+caKeyFile, nil)
+	return err
+}
+
+// SharesCA reports whether the agent can read the CA's key.
+func (h Host) SharesCA(ctx context.Context) bool {
+	_, err := h.Run(ctx, "runuser -u doproxy -- test -r "+caKeyFile, nil, nil)
+	return err == nil
 }
 
 func issue(ca pki.CA, template *x509.Certificate) (certPEM, keyPEM []byte, err error) {

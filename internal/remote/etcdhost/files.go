@@ -91,7 +91,7 @@ func (h Host) files(b Bootstrap) ([]file, error) {
 
 	return []file{
 		{CAFile, 0o644, "root", pki.EncodeCertificates(b.CA.Cert.Raw)},
-		{caKeyFile, 0o600, "root", pki.EncodeKey(b.CA.Key)},
+		{caKeyFile, 0o640, "doproxy", pki.EncodeKey(b.CA.Key)},
 		{configDir + "member.crt", 0o644, "root", memberCert},
 		{configDir + "member.key", 0o640, "etcd", memberKey},
 		{CertFile, 0o644, "root", clientCert},
@@ -115,7 +115,7 @@ func (h Host) environment(b Bootstrap) []byte {
 	}
 
 	return fmt.Appendf(nil, `ETCD_NAME=%[1]s
-ETCD_LISTEN_CLIENT_URLS=%[2]s,https://127.0.0.1:2379
+ETCD_LISTEN_CLIENT_URLS=%[2]s,`+loopbackURL+`
 ETCD_ADVERTISE_CLIENT_URLS=%[2]s
 ETCD_LISTEN_PEER_URLS=%[3]s
 ETCD_INITIAL_ADVERTISE_PEER_URLS=%[3]s

@@ -16,6 +16,8 @@ const (
 	clientPort = 2379
 	peerPort   = 2380
 
+	loopbackURL = "https://127.0.0.1:2379"
+
 	dataDir  = "/var/lib/doproxy-etcd/data"
 	database = dataDir + "/member/snap/db"
 

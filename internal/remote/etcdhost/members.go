@@ -2,12 +2,19 @@ package etcdhost
 
 import (
 	"context"
-	"encoding/json"
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
-	"slices"
+	"net"
+	"time"
 
+	"github.com/doproxy/doproxy/internal/keyring/pki"
 	"github.com/doproxy/doproxy/internal/model/etcdrepair"
+	"github.com/doproxy/doproxy/inventory/etcd"
 )
+
+// tunnelTimeout bounds a call from a workstation, which may be far away.
+const tunnelTimeout = 10 * time.Second
 
 // Member is an entry of etcd's member list.
 type Member = etcdrepair.Member
@@ -15,36 +22,73 @@ type Member = etcdrepair.Member
 // Member returns the entry that the host has once it has joined, without the ID.
 func (h Host) Member() Member { return Member{Name: h.Name, PeerURLs: []string{h.PeerURL()}} }
 
-// ListMembers returns the members as this host knows them.
-func (h Host) ListMembers(ctx context.Context) ([]Member, error) {
-	out, err := h.run(ctx, "listing etcd's members", etcdctl+" member list -w json", nil)
+// Cluster changes the members of a launched etcd, for launch and for the leader.
+type Cluster struct {
+	*etcd.Store
+	CA pki.CA
+	// Insist repeats a call for some time while it fails. etcd rejects changes during an election, and until all members have been
+	// connected for five seconds.
+	Insist func(context.Context, func() error) error
+}
+
+// OpenCluster reaches etcd through the host's SSH connection. The caller sets Insist, and closes the cluster.
+func (h Host) OpenCluster(ctx context.Context) (*Cluster, error) {
+	ca, err := h.ReadCA(ctx)
+	if err != nil {
+		return nil, err
+	}
+	certPEM, keyPEM, err := issue(ca, newTemplate("launch"))
+	if err != nil {
+		return nil, err
+	}
+	pair, err := tls.X509KeyPair(certPEM, keyPEM)
 	if err != nil {
 		return nil, err
 	}
 
-	var list struct{ Members []Member }
-	err = json.Unmarshal([]byte(out), &list)
-	return list.Members, err
+	roots := x509.NewCertPool()
+	roots.AddCert(ca.Cert)
+	store, err := etcd.Dial(etcd.Config{
+		Endpoints: []string{loopbackURL}, Timeout: tunnelTimeout,
+		TLS:  &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12},
+		Dial: func(ctx context.Context, address string) (net.Conn, error) { return h.Dial(ctx, "tcp", address) },
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &Cluster{Store: store, CA: ca}, nil
 }
 
-// AddMember adds a voter unless it is listed. It is no learner at first, because etcd before 3.5.20 does not save a promotion.
-func (h Host) AddMember(ctx context.Context, added Host) error {
-	members, err := h.ListMembers(ctx)
-	if err != nil || slices.ContainsFunc(members, func(m Member) bool { return slices.Contains(m.PeerURLs, added.PeerURL()) }) {
-		return err
-	}
-	_, err = h.run(ctx, "adding the etcd member "+added.Name, etcdctl+" member add "+added.Name+" --peer-urls "+added.PeerURL(), nil)
-	return err
+// Remove removes a member if it is listed.
+func (c *Cluster) Remove(ctx context.Context, m Member) error {
+	return c.Insist(ctx, func() error { return c.RemoveMember(ctx, m.ID) })
 }
 
-// RemoveMember removes a member if it is listed.
-func (h Host) RemoveMember(ctx context.Context, id uint64) error {
-	members, err := h.ListMembers(ctx)
-	if err != nil || !slices.ContainsFunc(members, func(m Member) bool { return m.ID == id }) {
+// Add gives a host that is not listed a member with an empty data directory. It starts the member before it adds it. In the other order, an
+// interruption could leave one of two voters, and so no quorum.
+func (c *Cluster) Add(ctx context.Context, h Host) error {
+	var found etcd.Survey
+	if err := c.Insist(ctx, func() (err error) {
+		found, err = c.Survey(ctx)
+		return err
+	}); err != nil {
 		return err
 	}
-	_, err = h.run(ctx, fmt.Sprintf("removing the etcd member %x", id), fmt.Sprintf("%s member remove %x", etcdctl, id), nil)
-	return err
+	b := Bootstrap{CA: c.CA, Members: []Member{h.Member()}}
+	for _, m := range found.Members {
+		b.Members = append(b.Members, m.Member)
+	}
+
+	if err := h.Configure(ctx, b); err != nil {
+		return err
+	}
+	if err := h.Start(ctx); err != nil {
+		return err
+	}
+	if err := c.Insist(ctx, func() error { return c.AddMember(ctx, h.PeerURL()) }); err != nil {
+		return fmt.Errorf("%s: %w", h.Name, err)
+	}
+	return nil
 }
 
 // RemoveCommand returns the shell command with which an operator removes the member with a name.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"context"
+	"crypto/rand"
 	"debug/elf"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/doproxy/doproxy/deploy"
 	"github.com/doproxy/doproxy/internal/model/hexid"
+	"github.com/doproxy/doproxy/inventory/secret"
 )
 
 // Program is a doproxy binary for load balancers.
@@ -133,14 +135,33 @@ func (r *Remote) ReadProgram(ctx context.Context) (*Program, error) {
 // setupCommand is how `doproxy setup` runs on a machine. What an interrupted run left behind there ends first.
 const setupCommand = "flock /run/lock/doproxy-launch /usr/bin/doproxy setup --yes --node "
 
-// Setup runs `doproxy setup`. args is shell text that starts with a space. The secret goes to standard input, where other users cannot
+// Setup runs `doproxy setup`. args is shell text that starts with a space. A secret goes to standard input, where other users cannot
 // see it.
-func (r *Remote) Setup(ctx context.Context, args, secret string, progress func(string)) error {
+func (r *Remote) Setup(ctx context.Context, args, input string, progress func(string)) error {
 	progress("doproxy setup")
-	_, err := r.Run(ctx, setupCommand+r.Name+args, strings.NewReader(secret+"\n"), func(line string) {
+	_, err := r.Run(ctx, setupCommand+r.Name+args, strings.NewReader(input+"\n"), func(line string) {
 		progress(strings.TrimPrefix(line, r.Name+": "))
 	})
 	return err
+}
+
+// SetUpWithToken runs `doproxy setup` with a DigitalOcean token that the caller has checked, or that the cluster already uses. Other
+// clusters in the account are no obstacle, and it does not wait for the pools.
+func (r *Remote) SetUpWithToken(ctx context.Context, token, args string, progress func(string)) error {
+	flags := " --force --no-wait"
+	if secret.IsOAuthToken(token) { // the flag is taken from the help, because a repair installs the cluster's version, which may lack it
+		flags += " $(/usr/bin/doproxy setup --help | grep -o -m 1 -e --" + secret.AllowOAuthFlag + ")"
+	}
+	return r.Setup(ctx, flags+args, token, progress)
+}
+
+// SetUpWith is SetUpWithToken with the text of a doproxy.yml.
+func (r *Remote) SetUpWith(ctx context.Context, config []byte, token, args string, progress func(string)) error {
+	file := "/run/doproxy-launch-" + rand.Text() // of this run alone: what another one left behind may still be at work
+	if _, err := r.Run(ctx, "umask 077 && cat >"+file, bytes.NewReader(config), nil); err != nil {
+		return fmt.Errorf("copying the configuration: %w", err)
+	}
+	return r.SetUpWithToken(ctx, token, args+" "+file+"; code=$?; rm -f "+file+"; exit $code", progress)
 }
 
 // Join makes the machine a member of the cluster that can hold the reserved IPs.

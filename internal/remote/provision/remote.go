@@ -103,7 +103,7 @@ func (r *Remote) Close() {
 	r.watch.Wait()
 }
 
-// Dial connects to a Unix socket of the machine, such as that of the API. It is a Dialer.
+// Dial connects from the machine, such as to the Unix socket of the API. It is a Dialer.
 func (r *Remote) Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	return r.client.DialContext(ctx, network, address)
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/condition"
-	"github.com/doproxy/doproxy/internal/model/launchedetcd"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -27,9 +26,7 @@ func (s *Service) checkLoadBalancers(ctx context.Context, st *inventory.State, s
 		}
 	}
 	slices.Sort(regions)
-	switch launched := launchedetcd.Name(st); {
-	case launched != "" && !is.Disabled:
-		return api.Invalid(prefix+"disabled", false, "must be true on etcd: "+launchedetcd.Command(launched)+" adds and replaces load balancers")
+	switch {
 	case is.Count == 0 && !is.Disabled:
 		return api.Invalid(prefix+"count", 0, "must be the number of load balancers, such as 3: the cluster has no count yet")
 	case len(regions) == 0:

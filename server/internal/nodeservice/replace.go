@@ -10,7 +10,6 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/change"
-	"github.com/doproxy/doproxy/internal/model/launchedetcd"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/phrase"
@@ -54,10 +53,6 @@ func (s *Service) checkReplaceable(st *inventory.State, names []string, isCancel
 	rejection := func(reason, message, fix string) error {
 		return &api.Error{Code: codes.FailedPrecondition, Reason: reason, Claim: api.NothingChanged, Message: message,
 			Metadata: map[string]string{"fix": fix}}
-	}
-	if name := launchedetcd.Name(st); name != "" {
-		return rejection(api.ReasonNodeUnmanaged, "a cluster on etcd does not replace its own load balancers",
-			"for one at a time: drain it, "+launchedetcd.ReplaceFix(name))
 	}
 	const turnOn = "see `doproxy help docs/load-balancers.md#turn-on-automatic-replacement`"
 	if st.Machines == nil || !isCancel && !st.Settings.LoadBalancers.IsEnabled() {
