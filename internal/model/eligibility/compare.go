@@ -17,25 +17,34 @@ const leastGain = 2
 // results has the last known outcome of each check on one node, with the time from which that outcome is steady.
 type results struct {
 	passing, failing map[check]time.Time
+	// expiresAt is when a node no longer counts as reaching a pool. It has only the passing checks whose outcome is unknown now.
+	expiresAt map[check]time.Time
 	// isolatedAt is when the node will have reached no pool for long. It is zero while it reaches one.
 	isolatedAt time.Time
 }
 
-// updated returns the results after an observation. An unknown outcome neither begins nor ends anything.
+// updated returns the results after an observation. An unknown outcome begins nothing, and ends nothing unless it lasts: a node that
+// cannot load one of a pool's servers never finds all of them down, so its pass expires before another node's failure is steady.
 func (r results) updated(o observation, name string) results {
 	report := o.state.Nodes.Get(name)
 	if !isRunning(report) {
 		return results{}
 	}
 
-	next := results{passing: make(map[check]time.Time, len(r.passing)), failing: map[check]time.Time{}}
+	next := results{passing: make(map[check]time.Time, len(r.passing)), failing: map[check]time.Time{}, expiresAt: map[check]time.Time{}}
 	reachesAny := false
 	for _, c := range o.all {
 		passingAt, wasPassing := r.passing[c]
 		failingAt, wasFailing := r.failing[c]
 		steadyAt := o.now.Add(o.patience(c.need))
-		switch now := o.run(report, c); {
-		case now == passes, now == unknown && wasPassing:
+		now := o.run(report, c)
+		keepsPass := now == unknown && wasPassing && !isPast(r.expiresAt[c], o.now)
+		if keepsPass && isAboutServers(c) {
+			next.expiresAt[c] = timing.Sooner(r.expiresAt[c], o.now.Add(o.staleAfter/2))
+		}
+
+		switch {
+		case now == passes, keepsPass:
 			next.passing[c] = timing.Sooner(passingAt, steadyAt)
 			reachesAny = reachesAny || c.need == reachesServers
 		case now == fails, wasFailing:

@@ -191,6 +191,50 @@ func TestDrainedNodeIsNoYardstick(t *testing.T) {
 	}
 }
 
+// TestOldPassIsNoYardstick: the application fails everywhere, but a node that rejects changes has not loaded one droplet, so it never
+// finds all of them down. What it reached before that moves nothing when it catches up.
+func TestOldPassIsNoYardstick(t *testing.T) {
+	s := newScene()
+	s.Droplets.Set("c", &inventory.Droplet{Name: "c", Pool: "a", Phase: inventory.Serving, Mod: 48})
+	s.report("lb-1", "ac")
+	s.report("lb-3", "ac")
+	s.report("lb-2", "ar")
+	s.Nodes.Get("lb-2").ServersApplied = 45
+	s.Nodes.Get("lb-2").Servers["c"] = inventory.ServerState{Health: inventory.Unchecked}
+	s.wait(time.Minute)
+
+	for _, step := range []struct {
+		name   string
+		health inventory.ServerState
+	}{
+		{"has loaded the droplet", inventory.ServerState{Health: inventory.Unchecked}},
+		{"is the first to find it up", inventory.ServerState{Health: inventory.Up}},
+	} {
+		s.report("lb-2", "a")
+		s.Nodes.Get("lb-2").Servers["c"] = step.health
+		s.wait(time.Second)
+		if got := s.tracker.Standings(s.now)["lb-1"]; got.MustLeave() {
+			t.Errorf("when lb-2 %s: got %s (%s), want lb-1 to keep its traffic", step.name, got.State, got.Reason)
+		}
+	}
+}
+
+// TestPassOutlastsReload: peers that are briefly without health checks do not delay a failover.
+func TestPassOutlastsReload(t *testing.T) {
+	s := newScene()
+	s.report("lb-1", "a")
+	for range 3 {
+		for _, health := range []inventory.ServerState{{Health: inventory.Up}, {Health: inventory.Unchecked}} {
+			s.Nodes.Get("lb-2").Servers["a"] = health
+			s.Nodes.Get("lb-3").Servers["a"] = health
+			s.wait(3 * time.Second)
+		}
+	}
+	if got := s.tracker.Standings(s.now)["lb-1"].State; got != Failed {
+		t.Errorf("got %s, want %s", got, Failed)
+	}
+}
+
 func TestHungHAProxyIsNotStarting(t *testing.T) {
 	s := newScene()
 	s.Nodes.Set("lb-1", &inventory.Node{Name: "lb-1", HAProxy: "starting", HAProxyPID: 4711})
