@@ -88,6 +88,9 @@ func (ip *address) see(s sighting) {
 		ip.hasStrayed = s.droplet != ip.tried.droplet
 	}
 	ip.seen = s
+	if s.droplet != 0 {
+		ip.accepted.trail = ip.accepted.trail.withRead(s.droplet)
+	}
 }
 
 // endMove forgets the failures of a move that has ended at a holder, so that they do not decide the next move.
@@ -178,6 +181,10 @@ func (f *Facts) EndAssign(a Assign, r control.Answer[control.None]) {
 	ip.calling = false
 	ip.tried.ended = r.Ended
 	ip.tried.outcome, ip.tried.message = f.classify(r.Err)
+
+	if r.Err == nil || errors.Is(r.Err, cloud.ErrAmbiguous) {
+		ip.accepted.trail = ip.accepted.trail.withAssign(ip.seen.droplet, visit{a.Droplet, r.Sent})
+	}
 
 	isRejected := ip.tried.outcome == refused || ip.tried.outcome == occupied
 	switch {

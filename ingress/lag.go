@@ -13,8 +13,8 @@ import (
 const (
 	// assignLag is how long reads may be wrong after an assignment. DigitalOcean's Terraform provider waits as long.
 	assignLag = 90 * time.Second
-	// notFoundRetry bounds the pause before an assign is repeated that got a 404 during that time.
-	notFoundRetry = 2 * time.Second
+	// promptRetry bounds the pause before an assign is repeated that got a 404 during that time, or that clients wait for.
+	promptRetry = 2 * time.Second
 )
 
 // acceptance is the last assign of an address that the cloud accepted.
@@ -23,6 +23,7 @@ type acceptance struct {
 	at      time.Time
 	// unconfirmedSince is when the first one was accepted since the address last had a confirmed holder, or zero.
 	unconfirmedSince time.Time
+	trail            trail
 }
 
 func (a *acceptance) record(droplet int64, at time.Time) {
@@ -41,7 +42,8 @@ func (a acceptance) isAwaited(droplet int64, now time.Time) bool {
 
 // contradicts reports whether a read that shows a droplet may be outdated, because the address was just assigned to another one.
 func (a acceptance) contradicts(droplet int64, now time.Time) bool {
-	return a.isRecent(now) && a.droplet != 0 && a.droplet != droplet
+	isLastElsewhere := a.isRecent(now) && a.droplet != 0 && a.droplet != droplet
+	return isLastElsewhere || a.trail.mayHaveLeft(droplet, now)
 }
 
 // inheritMoves assumes that the previous leader has made the stored moves, and as late as it can have.
@@ -52,6 +54,7 @@ func (f *Facts) inheritMoves(s *inventory.State, now time.Time) {
 		}
 		ip := f.addresses[at]
 		ip.accepted.record(a.Droplet, timing.Sooner(a.Verified, now))
+		ip.accepted.trail = inheritedTrail(s, a, now)
 		f.addresses[at] = ip
 	}
 }

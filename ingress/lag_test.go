@@ -88,3 +88,54 @@ func TestFailingReadsDoNotDelayMove(t *testing.T) {
 		s.Now = noon.Add(longestReadPause)
 	}, "look 203.0.113.7; note ip 203.0.113.7 unseen"}})
 }
+
+func TestPlanFailback(t *testing.T) {
+	// failBack assigns ip7 from lb-1 to lb-2 with some result, and back with success.
+	failBack := func(s *scene, away error) {
+		s.a.Verified = time.Time{}
+		s.a.From = "lb-2"
+		s.Facts.StartAssign(Assign{ip7, "lb-2", 12}, noon)
+		s.Facts.EndAssign(Assign{ip7, "lb-2", 12}, answer(noon, noon, control.None{}, away))
+		s.tried(nil, cloud.ReservedIP{Address: ip7, Droplet: 11})
+	}
+	read := func(s *scene, droplet int64) {
+		s.Facts.EndGet(ip7, answer(s.Now, s.Now, cloud.ReservedIP{Address: ip7, Droplet: droplet}, nil))
+	}
+	for name, test := range map[string]struct {
+		arrange func(*scene)
+		want    bool
+	}{
+		"the first move was accepted": {func(s *scene) { failBack(s, nil) }, false},
+		"its outcome is unknown":      {func(s *scene) { failBack(s, cloud.ErrAmbiguous) }, false},
+		"it was rejected":             {func(s *scene) { failBack(s, &cloud.RefusedError{Status: 422}) }, true},
+		"reads have shown both moves": {func(s *scene) { failBack(s, nil); read(s, 12); read(s, 11) }, true},
+		"the lag is over":             {func(s *scene) { failBack(s, nil); s.Now = noon.Add(assignLag); read(s, 11) }, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newScene()
+			test.arrange(s)
+			d := Plan(s.Input)
+			got := len(d.Groups) > 0 && !d.Groups[0].Writes[0].Assignment.Verified.IsZero()
+			if got != test.want {
+				t.Errorf("got confirmed %t, want %t: %s", got, test.want, story(d))
+			}
+		})
+	}
+}
+
+func TestPlanRepeatsFailedFailoverPromptly(t *testing.T) {
+	fail := func(s *scene, failover time.Time) {
+		s.a.Verified = time.Time{}
+		s.a.Moves = []time.Time{failover}
+		s.a.Error = cloud.ErrAmbiguous.Error()
+		for range 8 {
+			s.Facts.StartAssign(Assign{ip7, "lb-1", 11}, ago(promptRetry))
+			s.Facts.EndAssign(Assign{ip7, "lb-1", 11}, answer(ago(promptRetry), ago(promptRetry), control.None{}, cloud.ErrAmbiguous))
+		}
+		s.Facts.EndGet(ip7, answer(noon, noon, cloud.ReservedIP{Address: ip7, Droplet: 12}, nil))
+	}
+	check(t, []test{
+		{"at first", func(s *scene) { fail(s, ago(10*time.Second)) }, "assign 203.0.113.7 to 11; note ip 203.0.113.7 failing"},
+		{"in a long outage", func(s *scene) { fail(s, ago(assignLag)) }, "note ip 203.0.113.7 failing"},
+	})
+}

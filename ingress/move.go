@@ -415,11 +415,14 @@ func (p *addressPlanner) repairAddress(q *plan) {
 // retryAssign goes on after an assign that the cloud does not show as done.
 func (p *addressPlanner) retryAssign(q *plan) {
 	tried, seen := q.ip.tried, q.ip.seen
+	// An outdated read of the target cannot show whether the assign has failed, so clients do not wait for one that can.
+	isBlind := q.isAt(tried.droplet) && p.areClientsWaiting(q)
+	isAwaited := tried.outcome == accepted && p.now.Before(tried.ended.Add(p.Settings.VerifyFor))
 	switch {
 	case seen.missing:
 		p.reportMissing(q)
 		return
-	case seen.locked, tried.outcome == accepted && p.now.Before(tried.ended.Add(p.Settings.VerifyFor)):
+	case seen.locked, isAwaited && !isBlind:
 		p.getAddress(q)
 		return
 	}
@@ -437,12 +440,22 @@ func (p *addressPlanner) retryPause(q *plan) time.Duration {
 	tried := q.ip.tried
 	pause := p.Settings.backoff(tried.count)
 	switch {
-	case tried.outcome == notFound && p.isLagging(q):
-		return min(pause, notFoundRetry)
+	case p.areClientsWaiting(q), tried.outcome == notFound && p.isLagging(q):
+		return min(pause, promptRetry)
 	case tried.outcome == occupied, tried.outcome == unknown, tried.outcome == notFound:
 		return min(pause, busyRetry)
 	}
 	return pause
+}
+
+// areClientsWaiting reports whether a recent failover is not known to have restored service. The time limit keeps a long outage of the
+// API from using up the rate limit.
+func (p *addressPlanner) areClientsWaiting(q *plan) bool {
+	moves := q.assignment().Moves
+	if len(moves) == 0 || p.isServing(q) {
+		return false
+	}
+	return p.now.Sub(moves[len(moves)-1]).Abs() < assignLag
 }
 
 func (p *addressPlanner) assignAddress(q *plan) {

@@ -249,3 +249,67 @@ func (s *site) wantNoMove() {
 		}
 	}
 }
+
+// TestOutdatedReadConfirmsNoFailback: the assign back fails, while reads still show the node from before the first move.
+func TestOutdatedReadConfirmsNoFailback(t *testing.T) {
+	for _, dying := range []string{"follower", "leader"} {
+		for _, lag := range []time.Duration{12 * time.Second, 15 * time.Second, 40 * time.Second} {
+			t.Run(dying+" "+lag.String(), func(t *testing.T) {
+				runSite(t, agenttest.Options{Cloud: dosim.Options{AssignLag: lag}}, func(s *site) {
+					first := s.followerHolds()
+					back := map[string]any{"droplet_id": s.State().Assignments.Get(s.ReservedIP).Droplet}
+					second := s.Leader()
+					if dying == "follower" {
+						second = s.others(second, first)[0]
+					}
+					s.Doproxy("failover", s.ReservedIP.String(), "--to", second.Name, "--no-wait")
+					s.awaitMoveFrom(first)
+
+					s.inject(dosim.Fault{Path: addressPath + "/actions", Body: back, Kind: dosim.FaultErrored, Count: 1})
+					second.PowerOff()
+					s.wantPromptMoveFrom(second)
+					s.wantNoAlarm()
+				})
+			})
+		}
+	}
+}
+
+// TestNextLeaderRepeatsFailback: the leader stops before any of its assigns back has succeeded.
+func TestNextLeaderRepeatsFailback(t *testing.T) {
+	runSite(t, agenttest.Options{Nodes: 5, Cloud: dosim.Options{AssignLag: 40 * time.Second}}, func(s *site) {
+		first := s.followerHolds()
+		leader := s.Leader()
+		second := s.others(leader, first)[0]
+		s.Doproxy("failover", s.ReservedIP.String(), "--to", second.Name, "--no-wait")
+		s.awaitMoveFrom(first)
+
+		s.inject(dosim.Fault{Method: http.MethodPost, Path: addressPath + "/actions", Kind: dosim.FaultError, Status: 500, Count: 3})
+		second.PowerOff()
+		s.await("the move back", func() bool { return s.State().Assignments.Get(s.ReservedIP).Node == first.Name })
+		leader.PowerOff()
+		s.wantPromptMoveFrom(second)
+		s.await("the confirmation", s.isConfirmed)
+	})
+}
+
+// wantPromptMoveFrom checks that the address leaves a dead node in time, and that no other holder is confirmed before.
+func (s *site) wantPromptMoveFrom(dead *agenttest.Node) {
+	s.t.Helper()
+	var confirmed string
+	took := s.await("the move from "+dead.Name, func() bool {
+		a := s.State().Assignments.Get(s.ReservedIP)
+		hasLeft := s.Holder() != dead
+		if !hasLeft && a.Node != dead.Name && !a.Verified.IsZero() {
+			confirmed = a.Node
+		}
+		return hasLeft
+	})
+	s.t.Logf("the address moved after %s", took)
+	if confirmed != "" {
+		s.t.Errorf("got %s confirmed while the address was on %s, want no confirmation", confirmed, dead.Name)
+	}
+	if took > target {
+		s.t.Errorf("the address moved after %s, want at most %s", took, target)
+	}
+}
