@@ -24,6 +24,7 @@ func TestAdminsRepairEtcdInTurn(t *testing.T) {
 	s := &etcdSite{launchedSite: launchedSite{laptop: newLaptop(t)}}
 	owner := s.laptop
 	defaults := "defaults: {ssh_keys: ['" + owner.addUnusedKey() + "']}\n" // so the owner's key is not among them
+	defaults += "load_balancers: {disabled: true}\n"
 	owner.must("launch", "--yes", "--region", "nyc3", "--store", "etcd", owner.write("cluster.yml", simulatorAddress+defaults))
 	alice := owner.inviteWithSSH("alice")
 	alice.binary = alice.write("doproxy", fileText(t, program(t, "doproxy"))+"another build")

@@ -8,14 +8,10 @@ import (
 	"github.com/doproxy/doproxy/internal/cli"
 )
 
-var (
-	etcdShrinkDrain  = runBlock(etcdPage, "Remove a load balancer", 0)
-	etcdShrinkRemove = runBlock(etcdPage, "Remove a load balancer", 1)
-	etcdShrinkLaunch = runBlock(etcdPage, "Remove a load balancer", 2)
-)
+var etcdShrink = runBlock(etcdPage, "Remove a load balancer", 0)
 
-// TestLaunchedEtcdGrowsAndShrinks loses a machine while the cluster grows, shrinks it as the page and the error say, and loses the only
-// machine with an agent while it grows again.
+// TestLaunchedEtcdGrowsAndShrinks loses a machine while the cluster grows, repairs and shrinks it without the leader, turns
+// replacement on and shrinks it as the page says, and loses the only machine with an agent while it grows again.
 //
 //test:schedule alone (its machines would starve the clusters of other tests)
 //test:tier release
@@ -31,29 +27,42 @@ func TestLaunchedEtcdGrowsAndShrinks(t *testing.T) {
 	s.wantIn(s.must("launch", "--yes"), "the store continues from doproxy-lb-1")
 	s.checkMembers(3)
 
-	s.underLoad("shrink by the page", func() {
-		s.typed(s.guide(etcdShrinkDrain))
-		s.asRoot(s.balancer("doproxy-lb-1"), s.guide(etcdShrinkRemove), "")
-		s.destroy(s.balancer("doproxy-lb-3").ID)
-		s.typed(s.guide(etcdShrinkLaunch)) // without a terminal, so it is no recovery
-	})
-	s.checkMembers(2)
+	s.disableAsEarlierVersions()
+	s.powerOff(s.balancer("doproxy-lb-3"))
+	s.wantIn(s.wantExit(cli.ExitRefused, "doproxy launch --yes"), "found doproxy-lb-3 powered off")
+	s.destroy(s.balancer("doproxy-lb-3").ID)
+	s.undisturbed("repair", func() { s.confirmed(s.guide(etcdRepair)) })
+	s.checkMembers(3)
+	s.wantIn(s.must("backup"), "disabled: true")
 	s.underLoad("shrink by the fix", s.shrinkByFix)
+	s.checkMembers(2)
+
+	s.must("apply", "-f", s.write("on.yml", "load_balancers: {disabled: false}\n"))
+	s.underLoad("shrink by the page", func() { s.confirmed(s.guide(etcdShrink)) })
 	s.checkMembers(1)
 
+	only := s.balancers()[0]
 	s.must("scale", "web", "3")
 	s.interrupt("adding a member on doproxy-lb-3", "launch", "--yes", "--nodes", "3")
-	s.destroy(s.balancer("doproxy-lb-1").ID)
+	s.destroy(only.ID)
 	s.wantIn(s.wantExit(cli.ExitRefused, "doproxy launch --yes"), "doproxy launch --name doproxy FILE")
-	s.wantIn(s.typed("doproxy launch --yes pools.yml"), "the store continues from doproxy-lb-2")
+	s.wantIn(s.typed("doproxy launch --yes pools.yml"), "the store continues from doproxy-lb-")
 	s.checkMembers(3)
 	s.awaitHTTPS(s.address, s.ca.roots)
 	s.wantIn(s.must("pool", "show", "web", "-o", "yaml"), "desired: 3")
 }
 
-// shrinkByFix goes from two load balancers to one, with the commands in the error of a lower --nodes.
+// disableAsEarlierVersions leaves the cluster as versions did whose leader replaced nothing.
+func (s *etcdSite) disableAsEarlierVersions() {
+	s.must("apply", "-f", s.write("off.yml", "load_balancers: {disabled: true}\n"))
+	for _, d := range s.balancers() {
+		s.shell(d.ID, "chown root: /etc/doproxy-etcd/ca.key && chmod 600 /etc/doproxy-etcd/ca.key")
+	}
+}
+
+// shrinkByFix goes from three load balancers to two, with the commands in the error of a lower --nodes.
 func (s *etcdSite) shrinkByFix() {
-	const shrink = "doproxy launch --nodes 1"
+	const shrink = "doproxy launch --nodes 2"
 	rejection := s.wantExit(cli.ExitRefused, shrink)
 	commands := codeSpan.FindAllStringSubmatch(rejection, -1)
 	if len(commands) < 2 || !strings.Contains(commands[1][1], "member remove") {
@@ -62,7 +71,7 @@ func (s *etcdSite) shrinkByFix() {
 
 	s.typed(commands[0][1])
 	s.asRoot(s.balancer("doproxy-lb-1"), commands[1][1], "")
-	s.destroy(s.balancer("doproxy-lb-2").ID)
+	s.destroy(s.balancer("doproxy-lb-3").ID)
 	s.typed(shrink)
 }
 

@@ -14,7 +14,6 @@ import (
 
 	"github.com/doproxy/doproxy/cloud/dosim"
 	"github.com/doproxy/doproxy/cloud/dosim/machine"
-	"github.com/doproxy/doproxy/internal/cli"
 	"github.com/doproxy/doproxy/internal/testutil/rerun"
 	"github.com/doproxy/doproxy/internal/testutil/s3test"
 )
@@ -27,11 +26,12 @@ var (
 	etcdScale    = runBlock(etcdPage, "Scale with grpcurl", 0)
 	etcdFailover = runBlock(etcdPage, "Try a failover", 0)
 	etcdReplace  = runBlock(etcdPage, "Replace a load balancer", 0)
+	etcdRepair   = runBlock(etcdPage, "Replace a load balancer", 1)
 	etcdQuorum   = runBlock(etcdPage, "Restore the quorum", 0)
 )
 
-// TestLaunchOnEtcd follows docs/etcd.md under load. It destroys the machine that leads etcd and doproxy and holds the address, until no
-// original one is left.
+// TestLaunchOnEtcd follows docs/etcd.md under load. It destroys the machine that leads etcd and doproxy and holds the address, which the
+// cluster replaces with no command. It then replaces all of them.
 //
 //test:schedule alone (one lost request fails it)
 //test:tier release
@@ -48,16 +48,23 @@ func TestLaunchOnEtcd(t *testing.T) {
 	s.checkConfinement(originals[0])
 	s.underLoad("scale", s.scaleWithGrpcurl)
 
-	for _, d := range originals {
-		s.underLoad("give all roles to "+d.Name, func() { s.giveAllRoles(d) })
-		s.underLoad("destroy "+d.Name, func() {
-			s.destroy(d.ID)
-			s.typed(s.guide(etcdFailover))
-			s.awaitShell(s.balancers()[0].ID, "doproxy status -o json | grep 'doproxy launch --name doproxy'")
-		})
-		s.undisturbed("replace "+d.Name, func() { s.confirmed(s.guide(etcdReplace)) })
-		s.checkMembers(3)
+	lost := originals[0]
+	s.underLoad("give all roles to "+lost.Name, func() { s.giveAllRoles(lost) })
+	s.underLoad("destroy "+lost.Name, func() {
+		s.destroy(lost.ID)
+		s.typed(s.guide(etcdFailover))
+		s.awaitFull(3, false, func(d dosim.DropletView) bool { return d.ID == lost.ID })
+	})
+	s.checkMembers(3)
+	s.wantIn(s.shell(originals[1].ID, "systemctl show -p NRestarts doproxy; journalctl -u doproxy | grep -c 'Started doproxy'"), "=0\n1\n")
+	s.wantIn(s.typed(s.guide(etcdRepair)), "Nothing to create")
+
+	newest := s.balancers()[2].ID
+	s.underLoad("replace all", func() { s.typed(s.guide(etcdReplace)) })
+	if oldest := s.balancers()[0]; oldest.ID <= newest {
+		t.Errorf("got %s, want only new load balancers", oldest.Name)
 	}
+	s.checkMembers(3)
 
 	s.undisturbed("restart and upgrade", func() {
 		s.must("node", "restart", "--all", "--yes")
@@ -65,6 +72,25 @@ func TestLaunchOnEtcd(t *testing.T) {
 	})
 	s.rebootInTurn()
 	s.deleteCluster(before)
+}
+
+// TestLaunchedEtcdReplacesADeadMachine powers a load balancer off, and kills the leader at each step of its replacement.
+//
+//test:schedule alone (its machines would starve the clusters of other tests)
+//test:tier release
+//test:part etcd
+func TestLaunchedEtcdReplacesADeadMachine(t *testing.T) {
+	s := newEtcdSite(t)
+	s.launch()
+	s.must("apply", "-f", s.write("soon.yml", "load_balancers: {replace_after: 20s}\n"))
+
+	dead := s.balancers()[1]
+	s.powerOff(dead)
+	s.awaitFull(3, true, func(d dosim.DropletView) bool { return d.ID == dead.ID })
+	s.checkMembers(3)
+
+	s.must("launch", "--yes", "--nodes", "1")
+	s.checkMembers(1)
 }
 
 // TestLaunchedEtcdRecovery grows a cluster from one node, with interruptions. The cluster then loses its quorum, and then all machines
@@ -97,7 +123,6 @@ func TestLaunchedEtcdRecovery(t *testing.T) {
 	s.checkMembers(3)
 
 	s.powerOff(nodes[0])
-	s.wantIn(s.wantExit(cli.ExitRefused, "doproxy launch --yes --nodes 5"), "found "+nodes[0].Name+" powered off")
 	s.shell(nodes[1].ID, "systemctl stop doproxy-etcd && truncate -s 100 /var/lib/doproxy-etcd/data/member/snap/db && "+
 		"systemctl start doproxy-etcd")
 	s.wantIn(s.shell(nodes[2].ID, "! doproxy cluster recover"), "doproxy launch --name doproxy")
@@ -214,7 +239,7 @@ func (s *etcdSite) checkConfinement(d dosim.DropletView) {
 		s.t.Errorf("etcd's listeners (-want +got):\n%s", diff)
 	}
 	s.wantIn(s.shell(d.ID, "cd /etc/doproxy-etcd; stat -c '%n %U:%G %a' *.key"),
-		"ca.key root:root 600\nclient.key root:doproxy 640\nmember.key root:etcd 640\n")
+		"ca.key root:doproxy 640\nclient.key root:doproxy 640\nmember.key root:etcd 640\n")
 
 	before := s.shell(d.ID, "pgrep -x etcd")
 	s.awaitShell(d.ID, "apt-get install -y --reinstall etcd-server")
@@ -254,13 +279,12 @@ func (s *etcdSite) checkMembers(count int) {
 
 	for _, d := range s.balancers() {
 		s.awaitShell(d.ID, "etcdctl endpoint health --cluster; curl -sf http://127.0.0.1:7476/readyz")
-		for _, list := range []string{"etcdctl member list", "cat " + nodeConfig} {
-			got := regexp.MustCompile(`https://[0-9.]+:2379`).FindAllString(s.shell(d.ID, list), -1)
-			if slices.Sort(got); !slices.Equal(got, want) {
-				s.t.Errorf("%s: %s: got %v, want %v", d.Name, list, got, want)
-			}
+		const learned = "/var/lib/doproxy/etcd-endpoints"
+		s.awaitShell(d.ID, "echo "+strings.Join(want, " ")+" | tr ' ' '\\n' | diff - "+learned)
+		got := regexp.MustCompile(`https://[0-9.]+:2379`).FindAllString(s.shell(d.ID, "etcdctl member list"), -1)
+		if slices.Sort(got); !slices.Equal(got, want) {
+			s.t.Errorf("%s: got the members %v, want %v", d.Name, got, want)
 		}
-		s.shell(d.ID, `test $(date +%s -d "$(systemctl show --value -p ActiveEnterTimestamp doproxy)") -ge $(stat -c %Y `+nodeConfig+`)`)
 	}
 
 	eventually(s.t, "the status lists the load balancers", func() error {
