@@ -99,8 +99,8 @@ func (s start) peakSize() int {
 
 // markOutdated records which droplets the rollout replaces besides those with another template.
 func (s start) markOutdated(r *inventory.Rollout) {
-	// After a restore of the store, the leader may have yet to adopt the droplets that it lacks.
-	mayHaveAdopted := s.st.HasAdopted(r.Pool) || !s.current.RestoredAt.IsZero()
+	// After a restore of the store or a loss of records, the leader may have yet to adopt the droplets that it lacks.
+	mayHaveAdopted := s.st.HasAdopted(r.Pool) || !s.current.RestoredAt.IsZero() || s.mayHaveLostRecords()
 	replacesAdopted := mayHaveAdopted && !s.mayBeStale()
 	switch s.trigger {
 	case inventory.TriggerRestart:
@@ -117,12 +117,30 @@ func (s start) markOutdated(r *inventory.Rollout) {
 	}
 }
 
+// mayHaveLostRecords reports whether a pool that should have droplets, and has had some, has no record of any.
+func (s start) mayHaveLostRecords() bool {
+	shouldHaveDroplets := s.current.Desired > 0 && s.hasHadDroplets()
+	return shouldHaveDroplets && len(s.st.PoolDroplets(s.current.Name)) == 0
+}
+
+// expectsOutdated reports whether the leader may yet adopt droplets that the rollout replaces. They would stay if it were complete by then.
+func (s start) expectsOutdated(r *inventory.Rollout, stable *inventory.Generation) bool {
+	if !s.mayHaveLostRecords() {
+		return false
+	}
+	if s.trigger == inventory.TriggerRestart {
+		return true
+	}
+	returnsToStable := stable != nil && stable.Template.Hash() == s.next.Template.Hash()
+	return r.ReplacesDiverged && !returnsToStable
+}
+
 // chooseFirstState sets the phase and the pause with which a rollout begins. stable may be nil.
 func (s start) chooseFirstState(r *inventory.Rollout, stable *inventory.Generation) {
 	hasFallback := stable != nil && stable.Template.Hash() != s.next.Template.Hash()
 	isWithheld := hasFallback && s.withholdsTemplate()
 	switch {
-	case isWithheld, s.hasOutdated(r):
+	case isWithheld, s.hasOutdated(r), s.expectsOutdated(r, stable):
 		r.Paused = s.firstPause()
 		if hasFallback && s.needsCanary() {
 			r.Phase = inventory.RolloutCanary
