@@ -79,6 +79,17 @@ func (p *planner) lossOf(m inventory.Machine) string {
 	return ""
 }
 
+// lostNames returns the machines that need a replacement. During a change, a deleted droplet shows only by its absence from the list.
+func (p *planner) lostNames() (names []string) {
+	for _, m := range p.record.All() {
+		isUnlisted := !p.isTagged(m.Droplet) && !isServing(p.state, m.Name)
+		if m.Phase == inventory.MachineActive && (isUnlisted || p.lossOf(m) != "") {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
 // peer returns the newest tagged droplet of a live node, preferably in a region. New machines are modeled on it. It is zero if there is
 // none.
 func (p *planner) peer(region string) (newest cloud.Droplet) {

@@ -208,9 +208,8 @@ func (p *planner) hasSucceeded(s step, m inventory.Machine) bool {
 // start requests an action, unless the same one has only just ended.
 func (p *planner) start(s step, m inventory.Machine) {
 	if !p.isLast(s, m) || p.now.Sub(p.last[m.Name].ended) >= p.out.poll {
-		p.out.action = &action{step: s, machine: m, address: p.seen.droplets[m.Droplet].PrivateIPv4, updates: p.updates()}
-		for _, lost := range p.takeCensus().lost {
-			p.out.action.lost = append(p.out.action.lost, lost.Name)
+		p.out.action = &action{
+			step: s, machine: m, address: p.seen.droplets[m.Droplet].PrivateIPv4, updates: p.updates(), lost: p.lostNames(),
 		}
 	}
 }

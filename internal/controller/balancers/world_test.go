@@ -54,7 +54,11 @@ type world struct {
 	installErr    error
 	installTime   map[string]time.Duration // by machine
 	checkErr      error
+	features      int // of the nodes, if they are outdated
+	membersErr    error
+	obstacle      Obstacle
 	updates       []provision.Updates // of each installation
+	lost          []string            // as of the last installation
 	// lostSecret cannot be unsealed, as after a recovery.
 	lostSecret []byte
 }
@@ -172,7 +176,7 @@ func (w *world) tick() {
 		case report == nil || report.Drained == member.Drained.IsZero() || report.Sessions != n.sessions:
 			w.Put(w.Keys.Node(name), map[string]any{
 				"name": name, "droplet": n.droplet, "haproxy": "running", "applied": 1, "binds": []string{"0.0.0.0:80"},
-				"drained": !member.Drained.IsZero(), "sessions": n.sessions,
+				"drained": !member.Drained.IsZero(), "sessions": n.sessions, "features": cmp.Or(w.features, inventory.KnownFeatures()),
 			})
 		case member.Drained.IsZero():
 			eligible = append(eligible, name)
@@ -199,7 +203,9 @@ func (w *world) lead(ctx context.Context) {
 			w.endTerm, op.Value = end, []byte(w.leader)
 		})
 		if began, err := w.Store.Commit(ctx, inventory.Txn{Ops: []inventory.Op{op}}); err == nil {
-			_ = control.Run(term, w, began, w.Options, New(Options{Keys: w.Keys, Account: w.open(w), Store: w, Installer: w, Dial: w.dial}))
+			_ = control.Run(term, w, began, w.Options, New(Options{
+				Keys: w.Keys, Account: w.open(w), Store: w, Installer: w, Dial: w.dial, CheckAddition: w.checkAddition,
+			}))
 		}
 		end(nil)
 	}
@@ -289,15 +295,21 @@ func (w *world) dial(_ context.Context, _, address string) (net.Conn, error) {
 	return nil, os.ErrDeadlineExceeded
 }
 
-func (w *world) Members(context.Context) (all inventory.Membership, _ error) {
+func (w *world) Members(context.Context) (all inventory.Membership, err error) {
 	w.edit(func() {
+		err = w.membersErr
 		for name, n := range w.nodes {
 			if !n.isExpelled {
 				all.Members = append(all.Members, inventory.StoreMember{Node: name, Healthy: !n.isDown, Voter: n.isVoter()})
 			}
 		}
 	})
-	return all, nil
+	return all, err
+}
+
+func (w *world) checkAddition(context.Context, []string) (o Obstacle, _ error) {
+	w.edit(func() { o = w.obstacle })
+	return o, nil
 }
 
 func (w *world) Remove(ctx context.Context, name string, _ bool) error {
@@ -344,6 +356,7 @@ func (w *world) Install(ctx context.Context, t Target, _ []netip.Addr) error {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.updates = append(w.updates, t.Updates)
+		w.lost = t.Lost
 		for _, d := range w.sim.Droplets() {
 			if d.Name != t.Name || w.nodes[d.Name] != nil || w.installErr != nil {
 				continue

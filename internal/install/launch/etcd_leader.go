@@ -1,11 +1,9 @@
 package launch
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
-	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/internal/model/etcdrepair"
 	"github.com/doproxy/doproxy/internal/model/launchedetcd"
@@ -18,7 +16,8 @@ import (
 // On etcd, launch leaves the load balancers to the leader where that can do all the work. Otherwise it does the work itself, and holds a
 // lock that keeps the leader waiting.
 
-// canLeaderWork reports whether the leader can bring the load balancers to their settings. s is the member's status.
+// canLeaderWork reports whether the leader can bring the load balancers to their settings. s is the member's status, or nil if
+// there is no member.
 func (pl *planner) canLeaderWork(ctx context.Context, member *provision.Remote, s *pb.GetStatusResponse, tagged []cloud.Droplet) bool {
 	host := etcdhost.Host{Remote: member}
 	if s.GetLeader() == "" || s.GetStoreError() != "" || !host.SharesCA(ctx) {
@@ -115,24 +114,6 @@ func (c *etcdCluster) unlockMembers(ctx context.Context) {
 	_ = c.members.Close()
 	c.lock = nil
 	c.members = nil
-}
-
-// storeEtcdSettings writes this run's count and flags to an existing cluster's load_balancers. It comes before the agents join, so that the
-// leader never removes what an interrupted run has added.
-func (l *launcher) storeEtcdSettings(ctx context.Context, member *provision.Remote) error {
-	if !l.hasEtcd || !l.isHandedOver() {
-		return nil
-	}
-	s := statusOf(ctx, member)
-	if s == nil {
-		return refused("the agent on "+member.Name+" does not respond", silentFix)
-	}
-
-	settings := l.flags
-	settings.Count = l.folder.read().Nodes
-	stored := api.SettingsFromProto(cmp.Or(s.GetSettings(), &pb.Settings{})).LoadBalancers
-	settings.Disabled = stored != nil && stored.Disabled
-	return l.writeEtcdSettings(ctx, member, &settings)
 }
 
 // writeEtcdSettings is writeSettings for a cluster whose version may reject automatic replacement.

@@ -3,14 +3,10 @@ package launch
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 
-	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/model/etcdrepair"
-	"github.com/doproxy/doproxy/inventory"
-	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
 // etcdMarker returns the marker which says that launch installed the etcd of the cluster with a uid.
@@ -41,38 +37,6 @@ func (w *spec) store() string {
 		return config.StoreEtcd
 	}
 	return config.StoreRaft
-}
-
-// followEtcdSettings makes the cluster's load_balancers the defaults of the flags, for a run that does the work itself. The settings and
-// the status may be nil.
-func (pl *planner) followEtcdSettings(q *request, stored *inventory.LoadBalancers, s *pb.GetStatusResponse, tagged []cloud.Droplet) {
-	pl.leaderShrinks = stored.IsEnabled()
-	stored = cmp.Or(stored, &inventory.LoadBalancers{})
-	known := pl.folder.read()
-	var existing plan
-	existing.sortDroplets(pl.cluster, &known, tagged)
-
-	count := cmp.Or(stored.Count, known.Nodes)
-	haveAllJoined := !slices.ContainsFunc(existing.keep, func(d cloud.Droplet) bool {
-		return !slices.ContainsFunc(s.GetNodes(), func(n *pb.Node) bool { return n.GetDropletId() == d.ID })
-	})
-	isLeadersSurplus := pl.leaderShrinks && haveAllJoined
-	if len(existing.keep) > count && !isLeadersSurplus { // a run that added load balancers was interrupted, or an older backup was restored
-		count = max(known.unstoredCount(), len(existing.keep))
-	}
-
-	pl.flags = inventory.LoadBalancers{Size: q.size, Image: q.image}
-	pl.nodes = cmp.Or(q.nodes, count)
-	pl.template.Size = cmp.Or(q.size, stored.Size, pl.template.Size)
-	pl.template.Image = cmp.Or(q.image, stored.Image, pl.template.Image)
-}
-
-// unstoredCount returns the --nodes of an interrupted run that the cluster's settings do not have yet, or 0.
-func (r *record) unstoredCount() int {
-	if r.LoadBalancers != nil && r.LoadBalancers.Count >= r.Nodes {
-		return 0
-	}
-	return r.Nodes
 }
 
 // checkEtcd rejects load balancers that cannot run etcd. A custom image is checked once it has booted.
@@ -106,17 +70,18 @@ func repairSteps(p *plan) (steps []string) {
 	return steps
 }
 
-// etcdRows describe etcd in the plan.
-func (w *spec) etcdRows(p *plan) [][]string {
-	if !w.hasEtcd {
-		return nil
-	}
-	isRepair := !w.isNew && !p.rebuilds
-	if steps := repairSteps(p); isRepair && len(steps) > 0 {
+// storeRows describe the store in the plan.
+func (w *spec) storeRows(p *plan) [][]string {
+	const isFinal = "; this choice is final"
+	switch steps := repairSteps(p); {
+	case w.isNew && w.hasEtcd:
+		return [][]string{{"store", "etcd, with a member on each load balancer" + isFinal}}
+	case w.isNew:
+		return [][]string{{"store", "raft, which is built in (or use --store etcd)" + isFinal}}
+	case p.rebuilds:
+		return [][]string{{"store", w.store()}}
+	case w.hasEtcd && len(steps) > 0:
 		return [][]string{{"etcd", strings.Join(steps, "; ")}}
 	}
-	if len(p.create) == 0 {
-		return nil
-	}
-	return [][]string{{"etcd", "a member on each load balancer, on its private address, with mutual TLS"}}
+	return nil
 }

@@ -14,10 +14,10 @@ import (
 
 func TestEtcdPlan(t *testing.T) {
 	w := newWorld(t, dosim.Options{})
-	const row = "a member on each load balancer"
+	const row = "etcd, with a member on each load balancer; this choice is final"
 
 	out, _ := w.must("--region", "nyc3", "--dry-run", w.file(""))
-	checkCount(t, out, row, 0)
+	checkCount(t, out, "raft, which is built in (or use --store etcd); this choice is final", 1)
 	out, _ = w.must("--region", "nyc3", "--dry-run", "--store", "etcd", w.file(""))
 	checkCount(t, out, row, 1)
 	out, _ = w.must("--region", "nyc3", "--dry-run", w.file("store: etcd"))

@@ -14,7 +14,7 @@ func (l *launcher) found(ctx context.Context, r *provision.Remote) error {
 	}
 
 	var addresses []netip.Addr
-	if address := l.folder.read().ReservedIP; address.IsValid() {
+	if address := l.folder.read().ReservedIP; address.IsValid() && l.backup == nil { // a backup has the current addresses
 		addresses = append(addresses, address)
 	}
 	shared := *l.shared

@@ -110,7 +110,7 @@ func (l *launcher) carryOut(ctx context.Context, p *plan) (*outcome, error) {
 	if err := l.forgetLostNodes(ctx, member); err != nil {
 		return nil, err
 	}
-	if err := l.storeEtcdSettings(ctx, member); err != nil {
+	if err := l.storeFlags(ctx, member); err != nil {
 		return nil, err
 	}
 	if err := l.joinAll(ctx, remotes, member); err != nil {
@@ -436,11 +436,9 @@ func (l *launcher) finish(ctx context.Context, member *provision.Remote) (*outco
 		out.Nodes = append(out.Nodes, nodeOutcome{name, m.Droplet, m.Address})
 	}
 	address := known.Machines[member.Name].Address
-	switch {
-	case known.ReservedIP.IsValid():
-		address = known.ReservedIP.String()
-	case len(l.shared.Settings.Ingress.ReservedIPs) > 0:
-		address = l.shared.Settings.Ingress.ReservedIPs[0].String()
+	reserved := l.reservedAddress(statusOf(ctx, member))
+	if reserved.IsValid() {
+		address = reserved.String()
 	}
 	out.URL = "http://" + address + "/"
 	if strings.Contains(address, ":") {
@@ -492,7 +490,7 @@ func (l *launcher) finish(ctx context.Context, member *provision.Remote) (*outco
 	if err != nil {
 		return out, err
 	}
-	out.addSites(current, known.ReservedIP)
+	out.addSites(current, reserved)
 	checker := sitecheck.Checker{Dial: l.ssh.dial, Address: net.JoinHostPort(address, "80"), Status: current}
 	out.siteWarnings = slices.Concat(l.wait.unverified, checker.Warnings(ctx, current.GetPools()))
 	return out, l.wait.endFirstLaunch()

@@ -39,11 +39,11 @@ func (pl *planner) readSettings(ctx context.Context, q *request, account *observ
 	} else if known.IsManaged {
 		stored = known.LoadBalancers
 	}
-	if pl.hasEtcd && !(stored.IsEnabled() && member != nil && pl.canLeaderWork(ctx, member, s, tagged)) {
-		pl.followEtcdSettings(q, stored, s, tagged)
+	if stored == nil && !pl.hasEtcd {
 		return
 	}
-	if !stored.IsEnabled() {
+	if isLeftToLeader := stored.IsEnabled() && (!pl.hasEtcd || pl.canLeaderWork(ctx, member, s, tagged)); !isLeftToLeader {
+		pl.followSettings(q, stored, s, tagged)
 		return
 	}
 	w, t := pl.spec, &pl.template

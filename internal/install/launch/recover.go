@@ -10,10 +10,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/client"
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/internal/cli"
 	"github.com/doproxy/doproxy/internal/model/etcdrepair"
 	"github.com/doproxy/doproxy/internal/remote/provision"
+	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
 // What a user can do about a cluster that launch cannot repair. None of it releases the site's address.
@@ -102,9 +104,10 @@ func isUnconfigured(ctx context.Context, r *provision.Remote) bool {
 	return err == nil
 }
 
-// hasLeader reports whether a member's store has a leader, which is the one that lists the members.
+// hasLeader reports whether a member's store has a leader. In Raft, that is the one that lists the members.
 func hasLeader(ctx context.Context, r *provision.Remote) bool {
-	return membershipOf(ctx, r) != nil
+	store, _ := call(ctx, r, (*client.Client).GetStore, &pb.GetStoreRequest{}) // no response is no known leader
+	return store.GetMembership() != nil || store.GetEtcd().GetQuorum()
 }
 
 // lost returns the cluster's nodes that are no members any more.

@@ -34,7 +34,7 @@ func (pl *planner) showPlan(p *plan) {
 	if n := len(p.create); n > 0 {
 		rows = append(rows, []string{counted(n, "droplet"), fmt.Sprintf("%s (%s, %s)", strings.Join(p.create, ", "), t.Size, t.Image)})
 	}
-	rows = append(rows, pl.etcdRows(p)...)
+	rows = append(rows, pl.storeRows(p)...)
 	if p.settings != "" {
 		rows = append(rows, []string{"settings", p.settings})
 	}
@@ -150,6 +150,7 @@ func counted(n int, noun string) string {
 type planOutcome struct {
 	DryRun     bool     `json:"dry_run"`
 	Name       string   `json:"name"`
+	Store      string   `json:"store"`
 	Region     string   `json:"region"`
 	Size       string   `json:"size"`
 	Image      string   `json:"image"`
@@ -171,7 +172,7 @@ func (w *spec) planJSON(p *plan) planOutcome {
 	t := &w.template
 	_, corrected := w.correction.price(p.sizes)
 	return planOutcome{
-		DryRun: true, Name: w.name, Region: t.Region, Size: t.Size, Image: t.Image, Settings: p.settings,
+		DryRun: true, Name: w.name, Store: w.store(), Region: t.Region, Size: t.Size, Image: t.Image, Settings: p.settings,
 		Keep: names(p.keep), Create: append([]string{}, p.create...), Firewall: p.firewall != nil, ReservedIP: p.reserve,
 		Recovers: len(p.recoverFrom) > 0 || p.rebuilds, Before: int64(p.before), After: int64(p.after), Delete: names(p.lost),
 		Pools: int64(cmp.Or(p.mostPooled, corrected)), Corrected: w.correction.poolNames(),
