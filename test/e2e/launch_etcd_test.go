@@ -50,13 +50,17 @@ func TestLaunchOnEtcd(t *testing.T) {
 
 	lost := originals[0]
 	s.underLoad("give all roles to "+lost.Name, func() { s.giveAllRoles(lost) })
+	const agentPID = "systemctl show --value -p MainPID doproxy"
+	agent := s.shell(originals[1].ID, agentPID)
 	s.underLoad("destroy "+lost.Name, func() {
 		s.destroy(lost.ID)
 		s.typed(s.guide(etcdFailover))
 		s.awaitFull(3, false, func(d dosim.DropletView) bool { return d.ID == lost.ID })
 	})
 	s.checkMembers(3)
-	s.wantIn(s.shell(originals[1].ID, "systemctl show -p NRestarts doproxy; journalctl -u doproxy | grep -c 'Started doproxy'"), "=0\n1\n")
+	if got := s.shell(originals[1].ID, agentPID); got != agent {
+		t.Errorf("got the agent %s, want %s: it must learn the endpoints without a restart", got, agent)
+	}
 	s.wantIn(s.typed(s.guide(etcdRepair)), "Nothing to create")
 
 	newest := s.balancers()[2].ID
