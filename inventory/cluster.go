@@ -263,7 +263,7 @@ type Member struct {
 	Store string `json:"store,omitempty"`
 	// LaunchedAs is the node's setting etcd.launched_as.
 	LaunchedAs string `json:"launched_as,omitempty"`
-	// Size is that of the node's droplet. Only a node with LaunchedAs records it, because its cluster has no Machines.
+	// Size is that of the node's droplet. Only a node with LaunchedAs records it, because its cluster may have no Machines.
 	Size string `json:"size,omitempty"`
 
 	Silence *Silence `json:"silence,omitempty"`

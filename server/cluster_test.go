@@ -160,7 +160,7 @@ func (c *cluster) start(name string, more ...net.Listener) *node {
 		Cluster: "test", Node: name, Store: hooked{n.store, c.before}, Leaser: n.store, Keys: keys, Mirror: n.mirror, Journal: journal, Local: n.local, Logger: logger, Target: c.target,
 		Account: c.account, Preflight: c.options.Preflight, Trail: c.trail, StoreName: c.options.StoreName, StoreAdmin: c.options.StoreAdmin, Migrator: c.options.Migrator, Roles: c.options.Roles, Quotas: c.options.Quotas,
 		PageURL: c.options.PageURL, Certificate: c.options.Certificate, OnAuthorities: c.options.OnAuthorities, Sealer: c.options.Sealer,
-		Registry: c.options.Registry, CloudTokens: c.options.CloudTokens, Webhooks: c.options.Webhooks,
+		Registry: c.options.Registry, CloudTokens: c.options.CloudTokens, Webhooks: c.options.Webhooks, EtcdStatus: c.options.EtcdStatus,
 		CallTimeout: time.Second, ReloadTimeout: 2 * time.Second, ShutdownTimeout: 2 * time.Second,
 	})
 	if err != nil {

@@ -44,7 +44,7 @@ func (s *Server) buildServices(o *Options, store *txn.Store) {
 	s.cluster = &clusterservice.Service{
 		Store: store, Editor: editor, Forecaster: forecaster, Views: views, Logger: o.Logger,
 		Cluster: o.Cluster, StoreName: o.StoreName, Account: o.Account, Sealer: o.Sealer, Webhooks: o.Webhooks,
-		Conditions: o.Conditions, VerifyConditions: o.VerifyConditions, VerifyTimeout: o.ReloadTimeout,
+		Conditions: o.Conditions, VerifyConditions: o.VerifyConditions, VerifyTimeout: o.ReloadTimeout, EtcdStatus: o.EtcdStatus,
 	}
 	s.access = &accessservice.Service{
 		Store: store, Guard: s.guard, Logger: o.Logger, Cluster: o.Cluster, PageURL: o.PageURL,

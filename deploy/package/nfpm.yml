@@ -36,6 +36,8 @@ contents:
   - {src: deploy/alerts.yml, dst: /usr/share/doproxy/alerts.yml, file_info: {mode: 0644}}
   - {src: deploy/dashboard.json, dst: /usr/share/doproxy/dashboard.json, file_info: {mode: 0644}}
   - {src: "internal/config/schema/*.json", dst: /usr/share/doproxy/schema/, file_info: {mode: 0644}}
+  - {src: "proto/doproxy/v1/*.proto", dst: /usr/share/doproxy/proto/doproxy/v1/, file_info: {mode: 0644}}
+  - {src: "proto/google/api/*.proto", dst: /usr/share/doproxy/proto/google/api/, file_info: {mode: 0644}}
   - {src: "docs/*.md", dst: /usr/share/doproxy/docs/, file_info: {mode: 0644}}
   - {src: deploy/doproxy.yml, dst: /usr/share/doc/doproxy/examples/doproxy.yml, file_info: {mode: 0644}}
 

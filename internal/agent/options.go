@@ -51,7 +51,7 @@ type Options struct {
 	// Raft is this node's part of the integrated store; nil if it has none.
 	Raft *raft.Node
 	// Membership manages the store's members and seals secrets, and Installer sets up new load balancers. If the inventory is in Raft,
-	// Run sets them to Raft and SSH. They are nil with etcd.
+	// Run sets them to Raft and SSH. They are nil with etcd: see useEtcd.
 	Membership balancers.Store
 	Installer  balancers.Installer
 	// Stores are those between which the inventory can move, by their names in the

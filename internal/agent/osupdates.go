@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/model/launchedetcd"
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/internal/remote/osupdates"
@@ -19,8 +20,9 @@ func (a *agent) watchUpdates(ctx context.Context) error {
 	}
 	since := map[string]time.Time{}
 	a.o.WatchUpdates(ctx, func(s osupdates.Status) {
-		settings := a.mirror.State().Settings
-		all, before := updateConditions(a.cfg.Node, s, settings != nil && settings.LoadBalancers.IsEnabled()), since
+		st := a.mirror.State()
+		isReplaceable := st.Settings != nil && st.Settings.LoadBalancers.IsEnabled() && !launchedetcd.HasOneMember(st)
+		all, before := updateConditions(a.cfg.Node, s, isReplaceable), since
 		since = map[string]time.Time{}
 		for i, c := range all {
 			since[c.Key] = cmp.Or(before[c.Key], timing.Stamp(a.o.Now()))

@@ -73,6 +73,7 @@ func TestPackageContents(t *testing.T) {
 		"/usr/share/zsh/vendor-completions/_doproxy", "/usr/share/fish/vendor_completions.d/doproxy.fish", "/usr/share/doc/doproxy/copyright",
 		"/usr/share/doc/doproxy/changelog.gz", "/usr/share/doc/doproxy/examples/doproxy.yml", "/etc/doproxy/",
 		"/usr/share/doproxy/schema/pools.json", "/usr/share/doproxy/schema/config.json",
+		"/usr/share/doproxy/proto/doproxy/v1/pool_service.proto", "/usr/share/doproxy/proto/google/api/http.proto",
 	} {
 		if modes[name] == "" {
 			t.Errorf("it lacks %s", name)

@@ -15,31 +15,97 @@ import (
 	"github.com/doproxy/doproxy/test/agenttest"
 )
 
-func TestLaunchedEtcdNamesTheWay(t *testing.T) {
-	const launch = "doproxy launch --name shop"
-	file := filepath.Join(t.TempDir(), "more.yml")
-	if err := os.WriteFile(file, []byte("load_balancers: {count: 5}\n"), 0o600); err != nil {
+const launchCommand = "doproxy launch --name shop"
+
+// runLaunchedEtcd runs a cluster with a value of load_balancers. Its store's members are those of agenttest's model.
+func runLaunchedEtcd(t *testing.T, settings string, test func(c *agenttest.Cluster)) {
+	t.Helper()
+	options := agenttest.Options{
+		Launched: true, LaunchName: "shop", ReservedIP: true, Configure: func(_ string, f *config.File) { f.Etcd.LaunchedAs = "shop" },
+	}
+	agenttest.Run(t, options, func(c *agenttest.Cluster) {
+		c.Doproxy("apply", "--yes", "-f", settingsFile(t, "load_balancers: "+settings))
+		test(c)
+	})
+}
+
+func settingsFile(t *testing.T, text string) string {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "settings.yml")
+	if err := os.WriteFile(file, []byte(text+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	return file
+}
 
-	options := agenttest.Options{Configure: func(_ string, f *config.File) { f.Etcd.LaunchedAs = "shop" }}
-	agenttest.Run(t, options, func(c *agenttest.Cluster) {
+// checkOutputs runs each command, and looks for a text in what it prints.
+func checkOutputs(t *testing.T, c *agenttest.Cluster, wants map[string]string) {
+	t.Helper()
+	for command, want := range wants {
+		stdout, stderr, _ := c.Try(strings.Fields(command)...)
+		if got := strings.Join(strings.Fields(stdout+stderr), " "); !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q in it", command, got, want)
+		}
+	}
+}
+
+func TestLaunchedEtcdNamesTheWay(t *testing.T) {
+	runLaunchedEtcd(t, "{count: 3, disabled: true}", func(c *agenttest.Cluster) {
 		c.Nodes[2].PowerOff()
 		time.Sleep(time.Minute)
 
-		for command, want := range map[string]string{
-			"status -o json":                            launch,
-			"node replace lb-3 --yes":                   launch,
-			"cluster token":                             launch,
-			"cluster member delete lb-3 --yes":          launch,
-			"apply -f " + file:                          launch,
+		checkOutputs(t, c, map[string]string{
+			"status -o json":                            "delete its droplet, and run `" + launchCommand,
+			"node replace shop-lb-3 --yes":              launchCommand,
+			"cluster token":                             launchCommand,
+			"cluster member delete shop-lb-3 --yes":     launchCommand,
 			"store migrate --from etcd --to raft --yes": "#move-to-another-cluster",
-		} {
-			stdout, stderr, _ := c.Try(strings.Fields(command)...)
-			if got := strings.Join(strings.Fields(stdout+stderr), " "); !strings.Contains(got, want) {
-				t.Errorf("%s: got %q, want %q in it", command, got, want)
-			}
+		})
+	})
+}
+
+func TestEarlierLaunchedEtcdTurnsReplacementOn(t *testing.T) {
+	const setting = "load_balancers: {disabled: false}"
+	runLaunchedEtcd(t, "{count: 3, disabled: true}", func(c *agenttest.Cluster) {
+		time.Sleep(time.Minute)
+		checkOutputs(t, c, map[string]string{"status": setting, "status -o json": `"summary": "no problems"`})
+
+		c.Doproxy("apply", "--yes", "-f", settingsFile(t, setting))
+		if got := c.Doproxy("status"); strings.Contains(got, setting) {
+			t.Errorf("got %q, want no note once replacement is on", got)
 		}
+
+		c.Nodes[2].PowerOff()
+		time.Sleep(time.Minute)
+		checkOutputs(t, c, map[string]string{"status -o json": "delete its droplet, and the leader replaces it"})
+		time.Sleep(10 * time.Minute)
+		if c.State().Nodes.Get("shop-lb-4") == nil {
+			t.Errorf("got no replacement:\n%s", c.Doproxy("status"))
+		}
+	})
+}
+
+func TestRestoreOnLaunchedEtcdSetsReplacementAsInTheBackup(t *testing.T) {
+	runLaunchedEtcd(t, "{count: 3, disabled: true}", func(c *agenttest.Cluster) {
+		off, on := filepath.Join(t.TempDir(), "off.yml"), filepath.Join(t.TempDir(), "on.yml")
+		c.Doproxy("backup", "-f", off)
+		c.Doproxy("apply", "--yes", "-f", settingsFile(t, "load_balancers: {count: 3}"))
+		c.Doproxy("backup", "-f", on)
+
+		checkOutputs(t, c, map[string]string{"restore --yes -f " + off: "lost load balancers are no longer replaced"})
+		if c.State().Settings.LoadBalancers.IsEnabled() {
+			t.Error("got replacement on after a backup with disabled, want it off")
+		}
+		c.Doproxy("restore", "--yes", "-f", on)
+		if !c.State().Settings.LoadBalancers.IsEnabled() {
+			t.Error("got replacement off after a backup without disabled, want it on")
+		}
+	})
+}
+
+func TestOwnEtcdHasNoJoinTokens(t *testing.T) {
+	agenttest.Run(t, agenttest.Options{}, func(c *agenttest.Cluster) {
+		checkOutputs(t, c, map[string]string{"cluster token": "doproxy setup doproxy.yml"})
 	})
 }
 

@@ -89,6 +89,17 @@ func TestClusterDeleteDeletesOwnRecords(t *testing.T) {
 	}
 }
 
+func TestClusterDeleteNamesAKeptNameOnce(t *testing.T) {
+	w := newWorld(t, dosim.Options{})
+	w.launchWithRecords()
+	w.shell.mu.Lock()
+	w.shell.records = append(w.shell.records, &pb.DnsRecord{Fqdn: "www.example.com", Address: "198.51.100.9"})
+	w.shell.mu.Unlock()
+
+	_, errs, _ := w.doproxy(t.Context(), "cluster", "delete", defaultName, "--yes")
+	checkCount(t, errs, "www.example.com (198.51.100.7, 198.51.100.9)", 1)
+}
+
 // The load balancers that knew the records are gone by the second run.
 func TestInterruptedClusterDeleteDeletesOwnRecords(t *testing.T) {
 	w := newWorld(t, dosim.Options{})

@@ -13,6 +13,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -57,7 +58,7 @@ func (r *remains) addRecords(s *pb.GetStatusResponse) {
 	if s == nil {
 		return
 	}
-	r.keptRecords = nil
+	kept := map[string][]string{}
 	for _, record := range ownedRecords(s) {
 		isIdentified := record.ID != 0 && record.Domain != ""
 		isReleased := slices.ContainsFunc(r.machines, func(d cloud.Droplet) bool {
@@ -68,8 +69,13 @@ func (r *remains) addRecords(s *pb.GetStatusResponse) {
 		case isIdentified && isReleased:
 			r.records = append(r.records, record)
 		default:
-			r.keptRecords = append(r.keptRecords, record.String())
+			kept[record.FQDN] = append(kept[record.FQDN], record.Address.String())
 		}
+	}
+
+	r.keptRecords = nil
+	for name, addresses := range lists.ByKey(kept) {
+		r.keptRecords = append(r.keptRecords, name+" ("+strings.Join(addresses, ", ")+")")
 	}
 }
 

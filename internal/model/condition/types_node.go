@@ -23,6 +23,7 @@ const (
 	LoadBalancerBlocked  inventory.EventType = "load_balancer.blocked"
 	LoadBalancerChanging inventory.EventType = "load_balancer.changing"
 	LoadBalancerKept     inventory.EventType = "load_balancer.kept"
+	LoadBalancerManual   inventory.EventType = "load_balancer.manual"
 	LoadBalancerStuck    inventory.EventType = "load_balancer.stuck"
 
 	NodeBack            inventory.EventType = "node.back"
@@ -123,7 +124,7 @@ var nodeTypes = []Entry{
 		Type: NodeSilent, Kind: Condition, Severity: Critical,
 		Meaning: "A node is unresponsive. Its HAProxy may still be serving.",
 		Fix: "Start its agent. If it is permanently gone, run doproxy cluster member delete NODE, or with your own etcd doproxy node " +
-			"delete NODE. On a launched etcd, delete its droplet and run doproxy launch.",
+			"delete NODE. On a launched etcd, delete its droplet, and run doproxy launch unless the leader replaces it.",
 		Family:    Machine,
 		SymptomOf: []inventory.EventType{inventory.EventNodeRestarting, inventory.EventNodeDrained},
 		Paging:    Paging{Outage: NodeOutage, NeedsAction: true, AddsImpact: true},
@@ -146,14 +147,15 @@ var nodeTypes = []Entry{
 	{
 		Type: NodeUpdatesFailed, Kind: Condition, Severity: Warning,
 		Meaning: "A new load balancer could not install its security updates, and serves without them.",
-		Fix:     "Install them on the node, or on Raft replace it with doproxy node replace.",
+		Fix:     "Install them on the node, or in a launched cluster replace it with doproxy node replace.",
 		Guide:   Guide{Links: []Link{ToNodes}},
 	},
 	{
 		Type: NodeUpdatesPending, Kind: Condition, Severity: Info,
 		Meaning: "A load balancer has pending security updates, or cannot find out.",
-		Fix:     "Install them during doproxy node restart NODE --drain. On Raft, doproxy node replace and load_balancers.max_age also do.",
-		Guide:   Guide{Links: []Link{ToNodes}},
+		Fix: "Install them during doproxy node restart NODE --drain. In a launched cluster, doproxy node replace and " +
+			"load_balancers.max_age also do.",
+		Guide: Guide{Links: []Link{ToNodes}},
 	},
 	{
 		Type: NodeUpgrade, Kind: Condition, Severity: Info,
@@ -187,6 +189,13 @@ var nodeTypes = []Entry{
 		Fix:    "Repair or delete it.",
 		Paging: Paging{AddsImpact: true},
 		Guide:  Guide{Links: []Link{ToNodes}},
+	},
+	{
+		Type: LoadBalancerManual, Kind: Condition, Severity: Info,
+		Meaning: "A launched etcd has load_balancers.disabled, so only doproxy launch replaces its load balancers.",
+		Fix:     "See doproxy help docs/etcd.md#turn-on-automatic-replacement.",
+		Paging:  Paging{Never: true},
+		Guide:   Guide{Links: []Link{ToNodes}},
 	},
 	{
 		Type: LoadBalancerStuck, Kind: Condition, Severity: Warning,

@@ -92,7 +92,7 @@ func (h *History) NodeConditions(node string) (all []inventory.Condition) {
 func (h *History) fillingFix() string {
 	if h.LaunchedAs != "" { // its compaction is on
 		return "run `etcdctl defrag --cluster` as root on a load balancer; if that frees too little, raise the quota: " +
-			"see `doproxy help docs/etcd.md#limits`"
+			"see `doproxy help docs/etcd.md#limits`, which also has the steps for an etcd that is already full"
 	}
 	return "run every member with " + CompactionFlag + ", then compact and defragment: see `doproxy help docs/etcd.md#compaction`"
 }

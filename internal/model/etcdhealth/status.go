@@ -43,17 +43,23 @@ func (s Status) HasQuorum() bool {
 	return slices.ContainsFunc(s.Members, func(m Member) bool { return m.State == Healthy })
 }
 
+// Voters returns the number of voters, or 0 if no member has listed them.
+func (s Status) Voters() (n int) {
+	for _, m := range s.Members {
+		if m.IsVoter {
+			n++
+		}
+	}
+	return n
+}
+
 // Tolerates returns how many more voters can fail. It relies only on those that are known to be healthy.
 func (s Status) Tolerates() int {
-	var voters, healthy int
+	var healthy int
 	for _, m := range s.Members {
-		if !m.IsVoter {
-			continue
-		}
-		voters++
-		if m.State == Healthy {
+		if m.IsVoter && m.State == Healthy {
 			healthy++
 		}
 	}
-	return max(0, healthy-(voters/2+1))
+	return max(0, healthy-(s.Voters()/2+1))
 }

@@ -14,7 +14,7 @@ func Fix(st *inventory.State, node string) string {
 // Removal says how to remove a node. It has a command for each store only while no responsive node records its store.
 func Removal(st *inventory.State, node string) string {
 	if m := st.Members.Get(node); m != nil && m.LaunchedAs != "" {
-		return launchedetcd.ReplaceFix(m.LaunchedAs)
+		return launchedetcd.LostFix(st)
 	}
 
 	onRaft := "`doproxy cluster member delete " + node + "`"

@@ -17,8 +17,10 @@ import (
 
 // Hosts is what a URL depends on beside the status.
 type Hosts struct {
-	// Default is the host of the pools that name none. If it is empty, they have the load balancers' address.
+	// Default is the host of the pools that name none. If it is empty, they have RoundRobin.
 	Default string
+	// RoundRobin is one of UnroutedRoundRobinNames. If it is empty too, those pools have the load balancers' address.
+	RoundRobin string
 	// UsesHTTPS reports whether a host has a certificate, or gets one.
 	UsesHTTPS func(host string) bool
 }
@@ -31,7 +33,7 @@ func Of(p *pb.Pool, s *pb.GetStatusResponse, hosts Hosts) string {
 		return ""
 	}
 	if b.GetTcpPort() != 0 {
-		return tcpURL(EntryAddress(s), b.GetTcpPort())
+		return tcpURL(cmp.Or(FirstName(roundRobinNames(s)), EntryAddress(s)), b.GetTcpPort())
 	}
 
 	host, path := FirstRoute(b)
@@ -39,7 +41,7 @@ func Of(p *pb.Pool, s *pb.GetStatusResponse, hosts Hosts) string {
 	if host != "" && hosts.UsesHTTPS(host) {
 		return Join(s, "https", host, path)
 	}
-	return Join(s, "http", host, path)
+	return Join(s, "http", cmp.Or(host, hosts.RoundRobin), path)
 }
 
 func tcpURL(address string, port uint32) string {
@@ -76,7 +78,29 @@ func FirstName(names []string) string {
 
 // UnroutedNames returns the names with a certificate that no pool claims, and which thus route to the pools without hosts.
 func UnroutedNames(s *pb.GetStatusResponse) []string {
-	names := slices.Clone(s.GetSettings().GetIngress().GetHttps().GetNames())
+	return withoutClaimed(s, slices.Clone(s.GetSettings().GetIngress().GetHttps().GetNames()))
+}
+
+// UnroutedRoundRobinNames returns the round-robin names that no pool claims, or none if clients use a reserved IP.
+func UnroutedRoundRobinNames(s *pb.GetStatusResponse) []string {
+	return withoutClaimed(s, roundRobinNames(s))
+}
+
+// roundRobinNames returns the names in ingress.dns that are no wildcards, or none if clients use a reserved IP.
+func roundRobinNames(s *pb.GetStatusResponse) (names []string) {
+	if reservedIP(s) != "" {
+		return nil
+	}
+	for _, n := range s.GetSettings().GetIngress().GetDns() {
+		if !strings.HasPrefix(n.GetName(), "*") {
+			names = append(names, inventory.DNSName{Domain: n.GetDomain(), Name: n.GetName()}.FQDN())
+		}
+	}
+	return names
+}
+
+// withoutClaimed deletes the names that a pool claims, or may claim.
+func withoutClaimed(s *pb.GetStatusResponse, names []string) []string {
 	if len(names) == 0 || LacksBackends(s) {
 		return nil
 	}
@@ -127,15 +151,20 @@ func listener(s *pb.GetStatusResponse, scheme string) *url.URL {
 
 // EntryAddress returns the IP address at which clients reach the cluster: a reserved IP, or else that of a load balancer. It may be empty.
 func EntryAddress(s *pb.GetStatusResponse) string {
-	if ips := s.GetReservedIps(); len(ips) > 0 {
-		return ips[0].GetAddress()
-	}
-	if ips := s.GetSettings().GetIngress().GetReservedIps(); len(ips) > 0 {
-		return ips[0]
+	if address := reservedIP(s); address != "" {
+		return address
 	}
 	public := cmp.Or(lists.Map(s.GetNodes(), (*pb.Node).GetPublicIpv4)...)
 	if bound, err := netip.ParseAddr(listener(s, "http").Hostname()); public == "" && err == nil && !bound.IsUnspecified() {
 		return bound.String()
 	}
 	return public
+}
+
+// reservedIP returns the cluster's first reserved IP, or "".
+func reservedIP(s *pb.GetStatusResponse) string {
+	if ips := s.GetReservedIps(); len(ips) > 0 {
+		return ips[0].GetAddress()
+	}
+	return cmp.Or(s.GetSettings().GetIngress().GetReservedIps()...)
 }

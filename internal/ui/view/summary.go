@@ -60,7 +60,7 @@ func urlFacts(s *pb.GetStatusResponse) []Fact {
 	}
 	switch sites := Sites(s); len(sites) {
 	case 0:
-		return []Fact{{"URL", siteurl.Join(s, "http", "", "")}}
+		return []Fact{{"URL", siteurl.Join(s, "http", guessHosts(s).RoundRobin, "")}}
 	case 1:
 		return []Fact{{"URL", sites[0].URL}}
 	default:

@@ -55,7 +55,8 @@ func hasSameRoute(a, b *pb.Backend) bool {
 func guessHosts(s *pb.GetStatusResponse) siteurl.Hosts {
 	https := s.GetSettings().GetIngress().GetHttps()
 	return siteurl.Hosts{
-		Default: siteurl.FirstName(siteurl.UnroutedNames(s)),
+		Default:    siteurl.FirstName(siteurl.UnroutedNames(s)),
+		RoundRobin: siteurl.FirstName(siteurl.UnroutedRoundRobinNames(s)),
 		UsesHTTPS: func(host string) bool {
 			return https != nil && (len(https.GetNames()) == 0 || siteurl.CoversHost(https.GetNames(), host))
 		},

@@ -19,6 +19,8 @@ func TestPoolAddress(t *testing.T) {
 		Dns:   []*pb.DnsName{{Domain: "example.com", Name: "www"}},
 		Https: &pb.Https{Names: []string{"api.example.com", "www.example.com"}},
 	})
+	names := []*pb.DnsName{{Domain: "example.com", Name: "*"}, {Domain: "example.com", Name: "api"}, {Domain: "example.com", Name: "@"}}
+	roundRobin := cluster("http://0.0.0.0:80", &pb.Ingress{Dns: names})
 	www := &pb.Backend{Hosts: []string{"*.example.com", "www.example.com"}}
 
 	for _, test := range []struct {
@@ -30,6 +32,10 @@ func TestPoolAddress(t *testing.T) {
 		{nil, cluster("http://0.0.0.0:8080", nil), "http://198.51.100.1:8080/"},
 		{nil, cluster("http://[::]:80", &pb.Ingress{ReservedIps: []string{"2001:db8::1"}}), "http://[2001:db8::1]/"},
 		{nil, secure, "https://www.example.com/"},
+		{nil, roundRobin, "http://example.com/"},
+		{nil, cluster("http://0.0.0.0:80", &pb.Ingress{Dns: names[:2]}), "http://198.51.100.1/"},
+		{nil, cluster("http://0.0.0.0:80", &pb.Ingress{Dns: names, ReservedIps: []string{"203.0.113.10"}}), "http://203.0.113.10/"},
+		{&pb.Backend{TcpPort: 5432}, roundRobin, "tcp://api.example.com:5432"},
 		{nil, nil, ""},
 		{www, plain, "http://www.example.com/ (point its DNS at 203.0.113.10)"},
 		{www, secure, "https://www.example.com/"},

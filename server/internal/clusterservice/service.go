@@ -1,9 +1,11 @@
 package clusterservice
 
 import (
+	"context"
 	"log/slog"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/etcdhealth"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/edit"
@@ -31,4 +33,5 @@ type Service struct {
 	Conditions       func() []inventory.Condition
 	VerifyConditions []inventory.EventType
 	VerifyTimeout    time.Duration
+	EtcdStatus       func(context.Context) etcdhealth.Status // nil unless the inventory is in etcd
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/model/launchedetcd"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/model/release"
@@ -61,7 +62,22 @@ func OfHealth(st *inventory.State, now time.Time) (all []inventory.Condition) {
 		all = append(all, inventory.Condition{Key: "unreadable " + key, Type: condition.RecordUnreadable,
 			Message: "the record " + key + " cannot be read: " + reason})
 	}
-	return slices.Concat(all, ofProxyHeaders(st), expiringCredentials(st, now))
+	return slices.Concat(all, ofProxyHeaders(st), expiringCredentials(st, now), manualReplacement(st))
+}
+
+// manualReplacement notes that a launched etcd has load_balancers.disabled, which earlier versions always set.
+func manualReplacement(st *inventory.State) []inventory.Condition {
+	if launchedetcd.Name(st) == "" {
+		return nil
+	}
+	if l := st.Settings.LoadBalancers; l == nil || !l.Disabled {
+		return nil
+	}
+	return []inventory.Condition{{
+		Key: string(condition.LoadBalancerManual), Type: condition.LoadBalancerManual,
+		Message: "lost load balancers are not replaced automatically, because load_balancers.disabled is set",
+		Fix:     "to turn replacement on, " + launchedetcd.TurnOnFix(st),
+	}}
 }
 
 func ofRollout(st *inventory.State, pool string, now time.Time) (all []inventory.Condition) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/change"
+	"github.com/doproxy/doproxy/internal/model/launchedetcd"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/phrase"
@@ -50,13 +51,12 @@ func (s *Service) ReplaceNodes(ctx context.Context, req *pb.ReplaceNodesRequest)
 
 // checkReplaceable rejects a request that the leader would ignore.
 func (s *Service) checkReplaceable(st *inventory.State, names []string, isCancel bool) error {
-	rejection := func(reason, message, fix string) error {
-		return &api.Error{Code: codes.FailedPrecondition, Reason: reason, Claim: api.NothingChanged, Message: message,
-			Metadata: map[string]string{"fix": fix}}
+	if err := checkEtcdReplaceable(st); err != nil && !isCancel {
+		return err
 	}
 	const turnOn = "see `doproxy help docs/load-balancers.md#turn-on-automatic-replacement`"
 	if st.Machines == nil || !isCancel && !st.Settings.LoadBalancers.IsEnabled() {
-		return rejection(api.ReasonNodeUnmanaged, "the cluster does not manage its load balancers", "set load_balancers.count: "+turnOn)
+		return replaceRejected(api.ReasonNodeUnmanaged, "the cluster does not manage its load balancers", "set load_balancers.count: "+turnOn)
 	}
 	for _, name := range names {
 		if _, isManaged := st.Machines.ByName[name]; isManaged {
@@ -65,13 +65,33 @@ func (s *Service) checkReplaceable(st *inventory.State, names []string, isCancel
 		if _, err := s.Store.FindMember(st, name); err != nil {
 			return err
 		}
-		return rejection(api.ReasonNodeUnmanaged, "the cluster does not manage "+name, "tag its droplet: "+turnOn)
+		return replaceRejected(api.ReasonNodeUnmanaged, "the cluster does not manage "+name, "tag its droplet: "+turnOn)
 	}
 	for _, n := range st.SortedNodes() {
 		if n.Features < inventory.KnownFeatures() && !isCancel {
-			return rejection(api.ReasonVersionSkew, fmt.Sprintf("%s runs an older version of doproxy (%s)", n.Name, n.Version),
+			return replaceRejected(api.ReasonVersionSkew, fmt.Sprintf("%s runs an older version of doproxy (%s)", n.Name, n.Version),
 				"run `doproxy upgrade` first")
 		}
 	}
 	return nil
+}
+
+// checkEtcdReplaceable rejects a replacement on a launched etcd whose members only launch changes.
+func checkEtcdReplaceable(st *inventory.State) error {
+	name := launchedetcd.Name(st)
+	switch {
+	case name == "":
+		return nil
+	case launchedetcd.HasOneMember(st):
+		return replaceRejected(api.ReasonNodeUnmanaged, "the leader adds no member to an etcd of one member, which could lose its quorum",
+			launchedetcd.GrowFix(name)+" first")
+	case !st.Settings.LoadBalancers.IsEnabled():
+		return replaceRejected(api.ReasonNodeUnmanaged, "the cluster does not manage its load balancers", launchedetcd.TurnOnFix(st))
+	}
+	return nil
+}
+
+func replaceRejected(reason, message, fix string) error {
+	return &api.Error{Code: codes.FailedPrecondition, Reason: reason, Claim: api.NothingChanged, Message: message,
+		Metadata: map[string]string{"fix": fix}}
 }

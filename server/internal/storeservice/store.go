@@ -62,6 +62,10 @@ var errNoRaft = &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonRaf
 	Message: "this node has no integrated store: set raft.address in its doproxy.yml to an address that other members can reach (such as " +
 		"10.132.0.2:7477), and restart its agent"}
 
+var errNoJoinTokens = &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonRaftNotConfigured, Subject: "raft.address",
+	Message: "this node's store is etcd, which has no join tokens: to add a load balancer, run `doproxy setup doproxy.yml` on it, with " +
+		"this node's file and the flags that the first setup printed. Only a migration to the integrated store needs raft.address"}
+
 func storeRefused(node, message string) error {
 	return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonStoreRefused, Claim: api.NothingChanged, Subject: api.NodeName(node),
 		Message: message}
@@ -70,8 +74,9 @@ func storeRefused(node, message string) error {
 // requireAdmin returns the StoreAdmin, or an error if the node has no Raft store.
 func (s *Service) requireAdmin() (StoreAdmin, error) {
 	if name := launchedetcd.Name(s.Store.Mirror.State()); name != "" {
-		return nil, storeRefused(s.Store.Node, "this command is for the integrated store, and the cluster runs on etcd: "+
-			launchedetcd.Command(name)+" adds and replaces its members; see `doproxy help docs/etcd.md#limits`")
+		return nil, storeRefused(s.Store.Node, "this command is for the integrated store, and the cluster runs on etcd: to add a load "+
+			"balancer, run "+launchedetcd.Command(name)+" with a higher --nodes; to replace one, "+
+			"see `doproxy help docs/etcd.md#replace-a-load-balancer`")
 	}
 	if s.StoreAdmin == nil {
 		return nil, errNoRaft
@@ -231,6 +236,9 @@ func (s *Service) isOnlyMember(ctx context.Context, admin StoreAdmin) bool {
 // CreateJoinToken implements pb.StoreServiceServer. If the response is lost, the token expires unused.
 func (s *Service) CreateJoinToken(ctx context.Context, req *pb.CreateJoinTokenRequest) (*pb.CreateJoinTokenResponse, error) {
 	admin, err := s.requireAdmin()
+	if errors.Is(err, errNoRaft) {
+		return nil, errNoJoinTokens
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -75,7 +75,8 @@ func LoadBalancersCost(st *inventory.State) *int64 {
 
 // loadBalancerSizes returns the size of each load balancer that runs once replacements have ended. Only a launched cluster knows.
 func loadBalancerSizes(st *inventory.State) (sizes []string) {
-	if launchedetcd.Name(st) != "" {
+	isManaged := st.Machines != nil && st.Settings.LoadBalancers.IsEnabled()
+	if launchedetcd.Name(st) != "" && !isManaged {
 		for m := range st.Members.Values() {
 			sizes = append(sizes, m.Size) // an older agent records none, which has no price
 		}

@@ -20,7 +20,8 @@ func SetPoolURLs(status *pb.GetStatusResponse, st *inventory.State, now time.Tim
 		return table.Pool(host) != "" || wildcard != "" && table.Pool(wildcard) != ""
 	}
 	hosts := siteurl.Hosts{
-		Default: siteurl.FirstName(slices.DeleteFunc(siteurl.UnroutedNames(status), isRouted)),
+		Default:    siteurl.FirstName(slices.DeleteFunc(siteurl.UnroutedNames(status), isRouted)),
+		RoundRobin: siteurl.FirstName(slices.DeleteFunc(siteurl.UnroutedRoundRobinNames(status), isRouted)),
 		UsesHTTPS: func(host string) bool {
 			c := table.Of(inventory.CanonicalHost(host))
 			return c.Current.Kind != hostcert.None || c.Planned.Kind != hostcert.None
