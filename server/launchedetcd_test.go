@@ -6,7 +6,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"github.com/doproxy/doproxy/internal/model/etcdhealth"
@@ -26,9 +28,10 @@ func (e launchedEtcd) start(t *testing.T) *node {
 	c.options.EtcdStatus = func(context.Context) etcdhealth.Status {
 		return etcdhealth.Status{Members: slices.Repeat([]etcdhealth.Member{{IsVoter: true}}, e.voters)}
 	}
+	n := c.start("shop-lb-1")
 	features := inventory.KnownFeatures()
 	if e.isOutdated {
-		features = inventory.MinLevel
+		features = 244 // that of aa59ee90
 	}
 
 	var txn inventory.Txn
@@ -37,12 +40,12 @@ func (e launchedEtcd) start(t *testing.T) *node {
 		name := fmt.Sprintf("shop-lb-%d", i+1)
 		machines.ByName[name] = inventory.Machine{Name: name, Phase: inventory.MachineActive}
 		txn.Add(inventory.Put(keys, &inventory.Member{Name: name, LaunchedAs: "shop"}))
-		txn.Add(inventory.Put(keys, &inventory.Node{Name: name, Features: features}))
+		c.report(&inventory.Node{Name: name, Version: "test", Features: features})
 	}
 	txn.Add(inventory.Put(keys, machines))
 	txn.Add(inventory.Put(keys, &inventory.Settings{LoadBalancers: &e.stored}))
 	c.commit(txn)
-	return c.start("shop-lb-1")
+	return n
 }
 
 // checkRejection wants no error if there are no words.
@@ -96,5 +99,20 @@ func TestReplaceNodesOfLaunchedEtcd(t *testing.T) {
 		n := launchedEtcd{agents: members, voters: members, stored: inventory.LoadBalancers{Count: members}}.start(t)
 		_, err := n.control.ReplaceNodes(t.Context(), &pb.ReplaceNodesRequest{})
 		checkRejection(t, err, want...)
+	}
+}
+
+// Only Raft splits the API CA's secret between its members.
+func TestLaunchedEtcdKeepsItsCAWithOneNode(t *testing.T) {
+	n := launchedEtcd{agents: 3, voters: 3, stored: inventory.LoadBalancers{Count: 3}}.start(t)
+	got := must(n.cluster.UpdateSettings(t.Context(), &pb.UpdateSettingsRequest{
+		Settings:   &pb.Settings{LoadBalancers: &pb.LoadBalancers{Count: 1, MaxAge: durationpb.New(720 * time.Hour)}},
+		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"load_balancers"}},
+	})).GetWarnings()
+
+	for words, want := range map[string]bool{"API CA": false, "node replace": false, "--nodes 3": true} {
+		if strings.Contains(fmt.Sprint(got), words) != want {
+			t.Errorf("got the warnings %v, want %q in them: %t", got, words, want)
+		}
 	}
 }

@@ -3,6 +3,7 @@ package warning
 import (
 	"slices"
 
+	"github.com/doproxy/doproxy/internal/model/launchedetcd"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -31,8 +32,8 @@ func ForReplacement(st *inventory.State, isAll bool) (warnings []string) {
 }
 
 // replacement adds the warnings about future replacements of load balancers.
-func (w *warningList) replacement(before, next *inventory.Settings) {
-	was, is := before.LoadBalancers, next.LoadBalancers
+func (w *warningList) replacement(st *inventory.State, next *inventory.Settings) {
+	was, is := st.Settings.LoadBalancers, next.LoadBalancers
 	if lacksLoginKey(next) {
 		*w = append(*w, &pb.SettingsWarning{Field: "load_balancers.ssh_keys", Message: noLoginKey})
 	}
@@ -40,8 +41,11 @@ func (w *warningList) replacement(before, next *inventory.Settings) {
 		return
 	}
 	if is.Count == 1 {
-		*w = append(*w, &pb.SettingsWarning{Field: "load_balancers.max_age",
-			Message: "max_age does not replace a single load balancer: use `doproxy node replace`"})
+		fix := "use `doproxy node replace`"
+		if name := launchedetcd.Name(st); name != "" {
+			fix = launchedetcd.GrowFix(name)
+		}
+		*w = append(*w, &pb.SettingsWarning{Field: "load_balancers.max_age", Message: "max_age does not replace a single load balancer: " + fix})
 	}
 	if was != nil && was.MaintenanceWindow != nil && is.MaintenanceWindow == nil {
 		w.removed("load_balancers.maintenance_window", []string{was.MaintenanceWindow.Cron},

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/doproxy/doproxy/certificates"
+	"github.com/doproxy/doproxy/internal/model/launchedetcd"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/condition"
@@ -31,7 +32,7 @@ func ForSettings(st *inventory.State, next *inventory.Settings) []*pb.SettingsWa
 	}
 	w.https(st, next)
 	w.loadBalancers(st, next.LoadBalancers)
-	w.replacement(st.Settings, next)
+	w.replacement(st, next)
 	w.skippedNames(st, next)
 	w.movedWebhooks(st, next)
 	hookName := func(h inventory.Webhook) string { return h.Name }
@@ -79,6 +80,9 @@ func (w *warningList) loadBalancers(st *inventory.State, is *inventory.LoadBalan
 	if is.Count < was.Count {
 		w.add("load_balancers.count", fmt.Sprintf("%d of %d load balancers will be deleted; the cluster then survives the loss of %d",
 			was.Count-is.Count, was.Count, min((is.Count-1)/2, 2)))
+	}
+	if launchedetcd.Name(st) != "" { // each member has the API CA's whole secret
+		return
 	}
 	if is.Count == 1 && (was.Count > 1 || was.IsEnabled() && (is.Size != was.Size || is.Image != was.Image)) {
 		w.add("load_balancers.count", "going from two nodes to one replaces the API CA: run `doproxy launch` again afterwards")
