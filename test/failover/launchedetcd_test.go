@@ -9,6 +9,8 @@ import (
 
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/render"
 	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/ui/view"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -36,6 +38,16 @@ func settingsFile(t *testing.T, text string) string {
 		t.Fatal(err)
 	}
 	return file
+}
+
+func readStatus(t *testing.T, c *agenttest.Cluster) *pb.GetStatusResponse {
+	t.Helper()
+	stdout, stderr, _ := c.Try("status", "-o", "json")
+	var status pb.GetStatusResponse
+	if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal([]byte(stdout), &status); err != nil {
+		t.Fatalf("%v: %s", err, stderr)
+	}
+	return &status
 }
 
 // checkOutputs runs each command, and looks for a text in what it prints.
@@ -68,10 +80,14 @@ func TestEarlierLaunchedEtcdTurnsReplacementOn(t *testing.T) {
 	const setting = "load_balancers: {disabled: false}"
 	runLaunchedEtcd(t, "{count: 3, disabled: true}", func(c *agenttest.Cluster) {
 		time.Sleep(time.Minute)
-		checkOutputs(t, c, map[string]string{"status": setting, "status -o json": `"summary": "no problems"`})
+		checkOutputs(t, c, map[string]string{"status": "health: healthy problem: info load_balancer.manual"})
+		screen := render.NewStatus(output.Style{Width: 80}, time.Now(), readStatus(t, c), nil).Fitted()
+		if got := strings.Join(screen, "\n"); !strings.Contains(strings.Join(strings.Fields(got), " "), setting) {
+			t.Errorf("got %s, want %q in it", got, setting)
+		}
 
 		c.Doproxy("apply", "--yes", "-f", settingsFile(t, setting))
-		if got := c.Doproxy("status"); strings.Contains(got, setting) {
+		if got := c.Doproxy("status"); strings.Contains(got, "load_balancer.manual") {
 			t.Errorf("got %q, want no note once replacement is on", got)
 		}
 
@@ -116,16 +132,12 @@ func TestLaunchedEtcdHasNameAndCost(t *testing.T) {
 			options := agenttest.Options{Configure: func(_ string, f *config.File) { f.Etcd.LaunchedAs = launchedAs }}
 			agenttest.Run(t, options, func(c *agenttest.Cluster) {
 				time.Sleep(time.Minute)
-				stdout, stderr, _ := c.Try("status", "-o", "json")
-				var status pb.GetStatusResponse
-				if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal([]byte(stdout), &status); err != nil {
-					t.Fatalf("%v: %s", err, stderr)
-				}
+				status := readStatus(t, c)
 
 				if got := status.GetLaunchName(); got != launchedAs {
 					t.Errorf("got the launch name %q, want %q", got, launchedAs)
 				}
-				if got := monthlyBalancerCost(&status); got != want {
+				if got := monthlyBalancerCost(status); got != want {
 					t.Errorf("got %q a month for the load balancers, want %q", got, want)
 				}
 			})
