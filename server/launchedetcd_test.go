@@ -94,6 +94,16 @@ func TestLoadBalancersOfLaunchedEtcd(t *testing.T) {
 	}
 }
 
+func TestDowngradeNamesReplacementOnEtcd(t *testing.T) {
+	for isDisabled, want := range map[bool]int{false: 1, true: 0} {
+		n := launchedEtcd{agents: 3, voters: 3, stored: inventory.LoadBalancers{Count: 3, Disabled: isDisabled}}.start(t)
+		store, err := pb.NewStoreServiceClient(n.conn).GetStore(t.Context(), &pb.GetStoreRequest{KnownFeatures: 244})
+		if got := store.GetUnknownFeatures(); err != nil || len(got) != want {
+			t.Errorf("with disabled: %t: got %q and %v, want %d features", isDisabled, got, err, want)
+		}
+	}
+}
+
 func TestReplaceNodesOfLaunchedEtcd(t *testing.T) {
 	for members, want := range map[int][]string{1: {"one member"}, 2: nil} {
 		n := launchedEtcd{agents: members, voters: members, stored: inventory.LoadBalancers{Count: members}}.start(t)

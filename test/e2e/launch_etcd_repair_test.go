@@ -33,7 +33,7 @@ func TestLaunchedEtcdGrowsAndShrinks(t *testing.T) {
 	s.destroy(s.balancer("doproxy-lb-3").ID)
 	s.undisturbed("repair", func() { s.confirmed(s.guide(etcdRepair)) })
 	s.checkMembers(3)
-	s.wantIn(s.must("backup"), "disabled: true")
+	s.wantIn(s.must("backup", "--allow-incomplete"), "disabled: true")
 	s.underLoad("shrink by the fix", s.shrinkByFix)
 	s.checkMembers(2)
 

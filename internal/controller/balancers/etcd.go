@@ -77,7 +77,7 @@ func (e *Etcd) CheckAddition(ctx context.Context, down []string) (Obstacle, erro
 
 // CheckCA returns why this node cannot sign a new member's certificates.
 func (e *Etcd) CheckCA() error {
-	if _, err := etcdhost.LoadCA(); err != nil {
+	if _, err := etcdhost.LocalPeer(context.Background()); err != nil {
 		return fmt.Errorf("%w (%s corrects that)", err, launchedetcd.Command(e.LaunchedAs))
 	}
 	return nil
@@ -134,8 +134,8 @@ func (e *Etcd) change(ctx context.Context, added *etcdhost.Host, plan func(etcdr
 }
 
 // reconcile carries out etcdrepair.Reconcile.
-func (e *Etcd) reconcile(ctx context.Context, p etcdrepair.Plan, added *etcdhost.Host) (err error) {
-	c := &etcdhost.Cluster{Store: e.Client, Insist: insist}
+func (e *Etcd) reconcile(ctx context.Context, p etcdrepair.Plan, added *etcdhost.Host) error {
+	c := &etcdhost.Cluster{Store: e.Client, Peer: etcdhost.LocalPeer, Insist: insist}
 	for _, m := range p.Remove {
 		if err := c.Remove(ctx, m); err != nil {
 			return err
@@ -145,9 +145,6 @@ func (e *Etcd) reconcile(ctx context.Context, p etcdrepair.Plan, added *etcdhost
 		return nil
 	}
 
-	if c.CA, err = etcdhost.LoadCA(); err != nil {
-		return err
-	}
 	if err := c.Add(ctx, *added); err != nil {
 		return err
 	}
@@ -162,7 +159,7 @@ func (e *Etcd) obstacleIn(p etcdrepair.Plan) Obstacle {
 	case p.Obstacle == etcdrepair.MemberCount:
 		return Obstacle{
 			Why: fmt.Sprintf("the leader changes only an etcd of %d to %d members", etcdrepair.MinMembers, etcdrepair.MaxMembers),
-			Fix: "run " + launchedetcd.Command(e.LaunchedAs) + " with --nodes 3",
+			Fix: launchedetcd.GrowFix(e.LaunchedAs),
 		}
 	}
 	return Obstacle{Why: "etcd does not respond on " + strings.Join(p.Machines, ", "), Fix: launchedetcd.RepairFix(e.LaunchedAs)}

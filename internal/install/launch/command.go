@@ -60,8 +60,7 @@ most of them are lost, or to change --nodes, --size or --image. If all are lost,
 Until the first launch has finished, each run also applies FILE to its pools that never served.
 To delete the cluster, run doproxy cluster delete NAME.
 
-With --store etcd, each load balancer also runs an etcd member. Such a cluster fails over
-automatically, but replaces a lost load balancer only when you run this command again.`,
+With --store etcd, each load balancer also runs an etcd member. The choice of store is final.`,
 		Example: "  doproxy launch --region nyc3\n  doproxy launch --region fra1 --name shop --nodes 5 shop.yml\n" +
 			"  doproxy launch --region nyc3 --dry-run",
 		Args: cobra.MaximumNArgs(1),

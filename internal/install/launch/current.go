@@ -39,6 +39,9 @@ func (pl *planner) followSettings(q *request, stored *inventory.LoadBalancers, s
 	pl.template.Image = cmp.Or(q.image, stored.Image, pl.template.Image)
 }
 
+// isReplacedByLeader reports whether the leader gives the existing load balancers a new size or image.
+func (w *spec) isReplacedByLeader() bool { return w.stored != nil || w.leaderShrinks && w.nodes > 1 }
+
 // unstoredCount returns the --nodes of an interrupted run that the cluster's settings do not have yet, or 0.
 func (r *record) unstoredCount() int {
 	if r.LoadBalancers != nil && r.LoadBalancers.Count >= r.Nodes {

@@ -44,6 +44,9 @@ func (pl *planner) canLeaderWork(ctx context.Context, member *provision.Remote, 
 
 // needsNoRepair reports whether each running load balancer has a working agent and member, and the leader can replace the others.
 func needsNoRepair(st *inventory.State, members etcdrepair.Quorum, running []cloud.Droplet) bool {
+	if hasUnstarted := slices.ContainsFunc(members, func(m etcdrepair.ListedMember) bool { return m.Name == "" }); hasUnstarted {
+		return false
+	}
 	for _, d := range running {
 		isItsMember := func(m etcdrepair.ListedMember) bool { return m.Name == d.Name && m.Responds }
 		if st.Nodes.Get(d.Name) == nil || !slices.ContainsFunc(members, isItsMember) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/model/etcdrepair"
+	"github.com/doproxy/doproxy/internal/model/launchedetcd"
 )
 
 // etcdMarker returns the marker which says that launch installed the etcd of the cluster with a uid.
@@ -45,9 +46,10 @@ func (w *spec) checkEtcd() error {
 	switch {
 	case !w.hasEtcd:
 		return nil
-	case w.nodes > maxVoters:
-		return misused(fmt.Sprintf("--nodes %d: must be 1 to %d with etcd, because each load balancer is a voter", w.nodes, maxVoters))
-	case strings.HasPrefix(image, "ubuntu-"), strings.HasPrefix(image, "debian-12-"):
+	case w.nodes > etcdrepair.MaxMembers:
+		return misused(fmt.Sprintf("--nodes %d: must be 1 to %d with etcd, because each load balancer is a voter", w.nodes,
+			etcdrepair.MaxMembers))
+	case !launchedetcd.CanRunOn(image):
 		return refused("--image "+image+": etcd needs Debian 13", "use --image "+defaultImage)
 	}
 	return nil

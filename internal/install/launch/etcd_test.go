@@ -3,13 +3,17 @@ package launch
 import (
 	"net/http"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/doproxy/doproxy/cloud"
 	"github.com/doproxy/doproxy/cloud/dosim"
 	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/model/etcdrepair"
 	"github.com/doproxy/doproxy/internal/remote/etcdhost"
 	"github.com/doproxy/doproxy/internal/remote/provision"
+	"github.com/doproxy/doproxy/inventory"
 )
 
 func TestEtcdPlan(t *testing.T) {
@@ -61,6 +65,39 @@ func TestStoreOfExistingClusterStays(t *testing.T) {
 
 func etcdHost(n byte) etcdhost.Host {
 	return etcdhost.Host{Remote: &provision.Remote{Name: provision.MachineName("shop", int(n))}, Private: netip.AddrFrom4([4]byte{10, 0, 0, n})}
+}
+
+func TestLeaderIsLeftOnlyWhatItCanDo(t *testing.T) {
+	st := new(inventory.State)
+	nodes, members := map[string]*inventory.Node{}, map[string]*inventory.Member{}
+	var running []cloud.Droplet
+	var working etcdrepair.Quorum
+	for n := range byte(3) {
+		h := etcdHost(n + 1)
+		nodes[h.Name], members[h.Name] = &inventory.Node{Name: h.Name}, &inventory.Member{Name: h.Name}
+		running = append(running, cloud.Droplet{Droplet: inventory.Droplet{Name: h.Name}})
+		working = append(working, etcdrepair.ListedMember{Member: h.Member(), Responds: true})
+	}
+	st.Nodes, st.Members = inventory.MapOf(nodes), inventory.MapOf(members)
+	oneDown := append(slices.Clone(working[:2]), etcdrepair.ListedMember{Member: working[2].Member})
+	unstarted := append(slices.Clone(working), etcdrepair.ListedMember{Member: etcdrepair.Member{PeerURLs: []string{"https://10.0.0.9:2380"}}})
+
+	for name, c := range map[string]struct {
+		members etcdrepair.Quorum
+		running []cloud.Droplet
+		want    bool
+	}{
+		"all work":                     {working, running, true},
+		"a deleted droplet":            {oneDown, running[:2], true},
+		"a dead member on a live node": {oneDown, running, false},
+		"a node without a member":      {working[:2], running, false},
+		"a member that never started":  {unstarted, running, false},
+		"one member":                   {working[:1], running[:1], false},
+	} {
+		if got := needsNoRepair(st, c.members, c.running); got != c.want {
+			t.Errorf("%s: got %t, want %t", name, got, c.want)
+		}
+	}
 }
 
 func TestEtcdVersions(t *testing.T) {

@@ -118,8 +118,8 @@ func (pl *planner) warnOfCreateOnlyFlags(q *request, p *plan) {
 	ignoring := map[string][]string{}
 	for _, d := range p.keep {
 		for flag, differs := range map[string]bool{
-			"--size":    pl.stored == nil && q.size != "" && q.size != d.Size,
-			"--image":   pl.stored == nil && q.image != "" && q.image != d.Image,
+			"--size":    !pl.isReplacedByLeader() && q.size != "" && q.size != d.Size,
+			"--image":   !pl.isReplacedByLeader() && q.image != "" && q.image != d.Image,
 			"--vpc":     q.vpc != "" && q.vpc != known.VPC,
 			"--ssh-key": !slices.Equal(q.sshKeys, known.SSHKeys),
 		} {
@@ -133,7 +133,7 @@ func (pl *planner) warnOfCreateOnlyFlags(q *request, p *plan) {
 		if pl.stored != nil {
 			fix = "To replace one, delete its droplet"
 		}
-		if pl.hasEtcd {
+		if pl.hasEtcd && pl.stored == nil {
 			fix = "To replace them, one at a time: drain it, delete its droplet, and run launch again. " +
 				"See `doproxy help docs/etcd.md#replace-a-load-balancer`"
 		}

@@ -32,6 +32,14 @@ func OutdatedNode(st *inventory.State) string {
 	return ""
 }
 
+// FeaturesBeyond names what the cluster uses and a version that knows this many features lacks.
+func FeaturesBeyond(st *inventory.State, known int) []string {
+	if known > fixedEndpointsLevel || Name(st) == "" || !st.Settings.LoadBalancers.IsEnabled() {
+		return nil
+	}
+	return []string{"automatic replacement on etcd (`load_balancers: {disabled: true}` turns it off)"}
+}
+
 // HasOneMember reports whether the cluster runs on a launched etcd with a single load balancer, which the leader cannot replace.
 func HasOneMember(st *inventory.State) bool {
 	return Name(st) != "" && st.Members.Len() < etcdrepair.MinMembers

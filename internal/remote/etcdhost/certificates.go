@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"time"
 
 	"github.com/doproxy/doproxy/internal/keyring/pki"
@@ -56,16 +55,6 @@ func (h Host) ReadCA(ctx context.Context) (pki.CA, error) {
 		return ca, fmt.Errorf("%s: %w", h.Name, err)
 	}
 	return ca, nil
-}
-
-// LoadCA returns the CA of this machine's member.
-func LoadCA() (pki.CA, error) {
-	certPEM, certErr := os.ReadFile(CAFile)
-	keyPEM, keyErr := os.ReadFile(caKeyFile)
-	if err := errors.Join(certErr, keyErr); err != nil {
-		return pki.CA{}, err
-	}
-	return decodeCA(certPEM, keyPEM)
 }
 
 func decodeCA(certPEM, keyPEM []byte) (pki.CA, error) {

@@ -6,6 +6,7 @@ import (
 	"context"
 	_ "embed" // for the unit
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/doproxy/doproxy/internal/keyring/pki"
@@ -41,6 +42,8 @@ type Bootstrap struct {
 	// Members include the new one.
 	Members []Member
 	IsNew   bool
+	// PeerEnv is the environment file of an existing member, if there is one.
+	PeerEnv []byte
 }
 
 // configureScript keeps the data of an earlier membership, in case an operator needs it.
@@ -102,6 +105,9 @@ func (h Host) files(b Bootstrap) ([]file, error) {
 	}, nil
 }
 
+// quotaLine is an operator's higher quota. A new member without it would make a larger store read-only.
+var quotaLine = regexp.MustCompile(`(?m)^[ \t]*ETCD_QUOTA_BACKEND_BYTES\b.*`)
+
 func (h Host) environment(b Bootstrap) []byte {
 	var peers []string
 	for _, m := range b.Members {
@@ -121,7 +127,8 @@ ETCD_LISTEN_PEER_URLS=%[3]s
 ETCD_INITIAL_ADVERTISE_PEER_URLS=%[3]s
 ETCD_INITIAL_CLUSTER=%[4]s
 ETCD_INITIAL_CLUSTER_STATE=%[5]s
-`, h.Name, h.ClientURL(), h.PeerURL(), strings.Join(peers, ","), state)
+%[6]s
+`, h.Name, h.ClientURL(), h.PeerURL(), strings.Join(peers, ","), state, bytes.Join(quotaLine.FindAll(b.PeerEnv, -1), []byte("\n")))
 }
 
 func pack(files []file) ([]byte, error) {

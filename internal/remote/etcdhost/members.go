@@ -4,11 +4,12 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"net"
+	"os"
 	"time"
 
-	"github.com/doproxy/doproxy/internal/keyring/pki"
 	"github.com/doproxy/doproxy/internal/model/etcdrepair"
 	"github.com/doproxy/doproxy/inventory/etcd"
 )
@@ -25,7 +26,8 @@ func (h Host) Member() Member { return Member{Name: h.Name, PeerURLs: []string{h
 // Cluster changes the members of a launched etcd, for launch and for the leader.
 type Cluster struct {
 	*etcd.Store
-	CA pki.CA
+	// Peer returns what a new member takes from an existing one: CA and PeerEnv.
+	Peer func(context.Context) (Bootstrap, error)
 	// Insist repeats a call for some time while it fails. etcd rejects changes during an election, and until all members have been
 	// connected for five seconds.
 	Insist func(context.Context, func() error) error
@@ -56,7 +58,22 @@ func (h Host) OpenCluster(ctx context.Context) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Cluster{Store: store, CA: ca}, nil
+	return &Cluster{Store: store, Peer: func(ctx context.Context) (Bootstrap, error) {
+		env, err := h.ReadFile(ctx, envFile)
+		return Bootstrap{CA: ca, PeerEnv: env}, err
+	}}, nil
+}
+
+// LocalPeer is Cluster.Peer for the member on this machine.
+func LocalPeer(context.Context) (Bootstrap, error) {
+	certPEM, certErr := os.ReadFile(CAFile)
+	keyPEM, keyErr := os.ReadFile(caKeyFile)
+	env, envErr := os.ReadFile(envFile)
+	if err := errors.Join(certErr, keyErr, envErr); err != nil {
+		return Bootstrap{}, err
+	}
+	ca, err := decodeCA(certPEM, keyPEM)
+	return Bootstrap{CA: ca, PeerEnv: env}, err
 }
 
 // Remove removes a member if it is listed.
@@ -67,6 +84,10 @@ func (c *Cluster) Remove(ctx context.Context, m Member) error {
 // Add gives a host that is not listed a member with an empty data directory. It starts the member before it adds it. In the other order, an
 // interruption could leave one of two voters, and so no quorum.
 func (c *Cluster) Add(ctx context.Context, h Host) error {
+	b, err := c.Peer(ctx)
+	if err != nil {
+		return err
+	}
 	var found etcd.Survey
 	if err := c.Insist(ctx, func() (err error) {
 		found, err = c.Survey(ctx)
@@ -74,7 +95,7 @@ func (c *Cluster) Add(ctx context.Context, h Host) error {
 	}); err != nil {
 		return err
 	}
-	b := Bootstrap{CA: c.CA, Members: []Member{h.Member()}}
+	b.Members = []Member{h.Member()}
 	for _, m := range found.Members {
 		b.Members = append(b.Members, m.Member)
 	}

@@ -135,7 +135,8 @@ func (s *Service) GetStore(ctx context.Context, req *pb.GetStoreRequest) (*pb.St
 		resp.UntrustedReason = st.Err.Error()
 	}
 	if known := int(req.GetKnownFeatures()); known > 0 {
-		resp.UnknownFeatures = s.Store.Mirror.State().FeaturesBeyond(known)
+		st := s.Store.Mirror.State()
+		resp.UnknownFeatures = append(st.FeaturesBeyond(known), launchedetcd.FeaturesBeyond(st, known)...)
 	}
 	if s.EtcdStatus != nil {
 		resp.Etcd = etcdToProto(s.EtcdStatus(ctx))
