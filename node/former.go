@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -50,9 +49,6 @@ type Former struct {
 	lookups map[int64]lookup // of the droplets that were not gone
 }
 
-// scriptServer matches a server as the script of 2015 writes it. Its name alone proves nothing: people call servers www-1 too.
-var scriptServer = regexp.MustCompile(`(?m)^[ \t]*server[ \t]+www-\d+[ \t].*#[ \t]*id:\d+, hostname:`)
-
 // FindFormer returns what there was before doproxy; nil if that is nothing. It alone decides whether HAProxy's configuration is the
 // script's, which must keep serving: that is so if the node has an inventory file, or if the script has signed a server. Any other
 // configuration may be replaced immediately. Only Await needs the options from Mirror on.
@@ -62,7 +58,7 @@ func FindFormer(o FormerOptions) (*Former, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	isFromScript := o.InventoryFile != "" || scriptServer.Match(content)
+	isFromScript := o.InventoryFile != "" || haproxy.HasScriptServer(content)
 	if err == nil && isFromScript && !haproxy.IsOwnFile(content) {
 		f.droplets = append(f.droplets, haproxy.DropletIDs(content)...)
 		f.replaced = len(f.droplets) == 0

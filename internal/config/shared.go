@@ -4,6 +4,7 @@ import (
 	"io"
 	"net/netip"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -29,6 +30,8 @@ type Shared struct {
 
 	hasSettings bool
 	rest        File // without pools and settings
+	script      *ScriptHAProxy
+	scriptErr   error
 }
 
 // LoadShared reads a doproxy.yml of another machine's cluster, and the files that its pools and settings name. What is one machine's own
@@ -74,6 +77,9 @@ func LoadShared(path string) (*Shared, error) {
 		}
 	}
 	s.rest = f.Shared()
+	if s.script, s.scriptErr = f.ReadScriptHAProxy(filepath.Dir(path)); s.script != nil {
+		s.rest.HAProxy.Timeouts = s.rest.HAProxy.Timeouts.Or(s.script.Timeouts)
+	}
 	if f.Store == StoreEtcd { // see UseEtcd
 		s.rest.Store = ""
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/install/directives"
 	"github.com/doproxy/doproxy/inventory/secret"
 )
 
@@ -26,7 +27,8 @@ as doproxy.yml.former.
 
 If FILE is from the DOProxy script of 2015, a new cluster imports the droplets in its
 inventory_file. HAProxy keeps the script's configuration until doproxy serves them all,
-even with --yes. See doproxy help docs/migrating.md.
+even with --yes. Its timeouts carry over. If you added other directives, setup
+lists them and asks first. See doproxy help docs/migrating.md.
 
 Secrets are read from a prompt or standard input: the DigitalOcean token or, with --join,
 a join token from ` + "`doproxy cluster token`" + ` on an existing load balancer.`,
@@ -55,6 +57,7 @@ a join token from ` + "`doproxy cluster token`" + ` on an existing load balancer
 	flags.BoolVar(&o.reservedOnly, "reserved-only", false, "listen only on reserved IPs")
 	flags.BoolVar(&o.force, "force", false, "create a new cluster even if the account has droplets from another one")
 	flags.BoolVar(&o.noWait, "no-wait", false, "do not wait for the droplets of FILE's pools to start serving")
+	flags.BoolVar(&o.dropsDirectives, directives.Flag, false, directives.Usage)
 	flags.BoolVarP(&o.yes, "yes", "y", false, "replace HAProxy's current configuration without confirmation")
 	cli.AcceptFileFlag(cmd)
 	return cmd
@@ -65,7 +68,7 @@ type options struct {
 	file, node, tokenFile, address string
 	join, api, reservedOnly, yes   bool
 	force, noWait, noCloud         bool
-	allowsOAuth                    bool
+	allowsOAuth, dropsDirectives   bool
 	reservedIPv6                   []string
 }
 
@@ -80,7 +83,8 @@ it from the store, stop the agent, and restore HAProxy's previous configuration.
 The doproxy and HAProxy packages stay installed.
 
 Removing the last node destroys the cluster. Any remaining droplets would keep running
-and be billed, so this is rejected while droplets exist, unless you add --force.`,
+and be billed, so this is rejected while droplets exist, unless you add --force.
+On your own etcd, the last node deletes the cluster's keys.`,
 		Example: "  doproxy leave",
 		Args:    cobra.NoArgs,
 		GroupID: cli.GroupCluster,

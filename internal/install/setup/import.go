@@ -97,7 +97,7 @@ func readImport(file string, f *config.File, keepsScript bool) (*config.ScriptIm
 			"%s: inventory_file: %q lists no droplets, but HAProxy serves droplets of the DOProxy script", file, f.InventoryFile)
 	case imported == nil:
 		return nil, nil
-	case f.DropletOptions == config.DropletOptionsFile{}:
+	case !f.IsLegacy():
 		return nil, refuse("remove the key, and run `doproxy droplet import --pool POOL` with that file after the setup",
 			"%s: inventory_file: %q lists droplets, but without droplet_options they belong to no pool", file, f.InventoryFile)
 	case len(imported.Droplets) > config.DefaultMax:

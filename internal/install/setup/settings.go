@@ -119,7 +119,7 @@ func (s *setup) keepFile() error {
 			"--no-cloud and --address only apply to a new configuration, but %s already exists", configFile)
 	}
 	s.metadata, s.noCloud = f.DigitalOcean.MetadataURL, f.NoCloud
-	return nil
+	return s.addTimeouts(data)
 }
 
 // hasNoMetadata reports whether the machine is set up without DigitalOcean's metadata service.
@@ -139,6 +139,7 @@ func (s *setup) use(f config.File) error {
 		s.binds = []string{"*:80"}
 	}
 	own.Node = s.node
+	own.HAProxy.Timeouts = s.mergeTimeouts(own.HAProxy.Timeouts)
 	if !s.noCloud {
 		own.TokenFile = tokenFile
 	}

@@ -51,6 +51,8 @@ type setup struct {
 	imported *config.ScriptImport
 	// keepsScript reports that HAProxy has the script's configuration, which serves until the cluster can replace it.
 	keepsScript bool
+	// timeouts carry over from the script. They are zero if there is none.
+	timeouts haproxy.Timeouts
 }
 
 func newSetup(cmd *cobra.Command, opts cli.Options, o options) *setup {
@@ -135,6 +137,9 @@ func (s *setup) prepare(ctx context.Context) error {
 		return err
 	}
 	if err := s.prepareTakeover(ctx, served); err != nil {
+		return err
+	}
+	if err := s.prepareScript(ctx, served, content); err != nil {
 		return err
 	}
 	if servesClients(content) && !s.yes {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"time"
 
@@ -86,11 +87,20 @@ func checkRestart(ctx context.Context, served string) error {
 	if !filepath.IsAbs(binary) { // it is not installed, and serves nothing
 		return nil
 	}
-	if err := run(ctx, binary, "-c", "-f", served); err != nil {
-		return refuse("correct that file ("+migrationGuide+")", "HAProxy would not start again with %s: %w", served, err)
+	err := run(ctx, binary, "-c", "-f", served)
+	if err == nil {
+		return nil
 	}
-	return nil
+
+	fix := "correct that file"
+	if content, _ := os.ReadFile(served); oldHeaderLine.Match(content) {
+		fix = "replace its whole X-Forwarded-Proto line with `" + haproxy.ScriptHeaderFix + "`"
+	}
+	return refuse(fix+" ("+migrationGuide+")", "HAProxy would not start again with %s: %w", served, err)
 }
+
+// oldHeaderLine matches the script's reqadd line, also if only its keyword was replaced.
+var oldHeaderLine = regexp.MustCompile(`(?m)^[^#\n]*X-Forwarded-Proto:\\ http\s*$`)
 
 // isInstalledDocument reports whether FILE is the node's own file, with keys of the cluster. The agent applies those itself, and setup
 // would overwrite them.
