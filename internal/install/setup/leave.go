@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/encoding/protojson"
@@ -20,6 +21,7 @@ import (
 	"github.com/doproxy/doproxy/internal/cli"
 	"github.com/doproxy/doproxy/internal/config"
 	"github.com/doproxy/doproxy/internal/model/launchedetcd"
+	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -66,7 +68,7 @@ func (l *leaving) run(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	for _, step := range []func(context.Context, bool) error{l.leaveCluster, l.stopAgent, l.giveBackHAProxy, l.removeFiles} {
+	for _, step := range []func(context.Context, bool) error{l.leaveCluster, l.stopAgent, l.giveBackHAProxy, l.deleteKeys, l.removeFiles} {
 		if err := step(ctx, others); err != nil {
 			return err
 		}
@@ -185,6 +187,27 @@ func (l *leaving) stopAgent(ctx context.Context, _ bool) error {
 		return nil
 	}
 	return run(ctx, "systemctl", "disable", "--quiet", "--now", "doproxy.service", "doproxy-check.socket")
+}
+
+// deleteKeys ends a cluster on the user's own etcd with its last node. Otherwise the next setup would revive it, with droplets that may be
+// long gone. etcd's records decide which node is the last, because the agent may have been down.
+func (l *leaving) deleteKeys(ctx context.Context, hasOthers bool) error {
+	if l.cfg == nil || l.cfg.Store != config.StoreEtcd || l.cfg.LaunchedEtcd() != "" {
+		return nil
+	}
+	command := "`etcdctl del --prefix " + shellWord(inventory.KeysOf(l.cfg.Cluster).Prefix()) + "`"
+
+	others, err := agent.DeleteClusterKeys(ctx, l.cfg)
+	switch {
+	case err == nil && len(others) == 0:
+		l.console.Noticef("deleted the cluster's keys from etcd")
+	case hasOthers: // the cluster continues
+	case err != nil:
+		l.console.Warnf("the cluster's keys are still in etcd (%v): if this was its last load balancer, run %s", err, command)
+	default:
+		l.console.Warnf("the cluster's keys stay in etcd for %s: if no load balancer is left, run %s", strings.Join(others, ", "), command)
+	}
+	return nil
 }
 
 // removeFiles deletes what setup wrote, and what the agent kept. The audit trail stays.
