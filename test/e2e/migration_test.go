@@ -19,6 +19,7 @@ import (
 	"github.com/doproxy/doproxy/cloud/dosim"
 	"github.com/doproxy/doproxy/cloud/dosim/machine"
 	"github.com/doproxy/doproxy/cloud/dosim/machine/machinetest"
+	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/internal/testutil/rerun"
 )
 
@@ -39,7 +40,8 @@ var (
 const scriptDirectory = "/root/doproxy"
 
 // scriptReload stands in for `ruby doproxy.rb reload`: it writes haproxy.cfg from the inventory, and reloads HAProxy. Like the script's,
-// its configuration binds only the public address. The arguments are the API's URL, the token and that address.
+// its configuration binds only the public address, and indents its sections. The arguments are the API's URL, the token, that address, and
+// the page's replacement of the reqadd line.
 const scriptReload = `#!/bin/sh
 set -eu
 [ "$*" = 'doproxy.rb reload' ]
@@ -53,14 +55,15 @@ global
 defaults
   mode http
   option http-server-close
-  timeout connect 5s
-  timeout client 50s
-  timeout server 50s
+  timeout connect 5000
+  timeout client 50000
+  timeout server 50000
   stats uri /stats
-frontend www-http
-  bind %[3]s:80
-  default_backend www-backend
-backend www-backend
+  frontend www-http
+    bind %[3]s:80
+    %[4]s
+    default_backend www-backend
+  backend www-backend
 END
 while read -r id; do
   curl -fsS -H 'Authorization: Bearer %[2]s' "%[1]s/v2/droplets/$id" | python3 -c 'import json, sys
@@ -149,8 +152,10 @@ func (s *scriptSite) serveByScript(m *machinetest.Machine, names ...string) []in
 	s.write(m, scriptDirectory+"/doproxy.yml", scriptFile.printed(s.T, s.standIns)+simulator)
 	s.write(m, scriptDirectory+"/inventory", inventory)
 	s.write(m, scriptDirectory+"/user-data.yml", "#cloud-config\n")
-	s.write(m, "/usr/local/bin/ruby", fmt.Sprintf(scriptReload, machine.CloudURL, dosim.DefaultToken, m.Addresses[0]))
+	header := printedSpan(s.T, migratingPage, "Old systems", "http-request add-header", s.standIns)
+	s.write(m, "/usr/local/bin/ruby", fmt.Sprintf(scriptReload, machine.CloudURL, dosim.DefaultToken, m.Addresses[0], header))
 	s.mustType(m, "", "ruby doproxy.rb reload")
+	m.Run("rm", "/usr/local/bin/ruby") // the script does not run on a current Ruby, so no step may need it
 	eventually(s.T, "the script's site serves", func() error { return s.ask(m.Addresses[0].String()) })
 	return ids
 }
@@ -292,6 +297,8 @@ func TestMigration(t *testing.T) {
 		t.Errorf("the second load balancer: got %v, want 200", err)
 	}
 	s.checkOnlyRestartFails(first, stop())
+	s.checkServerTimeout(first, 50*time.Second)
+	s.checkServerTimeout(second, 50*time.Second)
 
 	s.write(first, scriptDirectory+"/user-data.yml", "#cloud-config\n# edited\n")
 	apply := printedSpan(t, migratingPage, "Differences from the script", "doproxy apply", s.standIns)
@@ -320,7 +327,6 @@ func TestMigrationAndReturn(t *testing.T) {
 	s.mustFail(m, "", "systemctl stop doproxy; doproxy leave --force --yes", "return-to-the-script")
 	s.follow(m, "", migrationReturn)
 	s.checkInventory(m, droplets[0])
-	s.mustType(m, "", "ruby doproxy.rb reload")
 	if got := m.Run("curl", "-fsS", "http://"+m.Addresses[0].String()+"/stats"); !strings.Contains(got, "www-backend") {
 		t.Errorf("got %q, want the script's statistics page", got)
 	}
@@ -328,6 +334,77 @@ func TestMigrationAndReturn(t *testing.T) {
 
 	s.deleteClusterTag(droplets[0])
 	s.follow(m, "", migrationSteps)
+	if diff := cmp.Diff(droplets, printedIDs(m)); diff != "" {
+		t.Errorf("droplets of the second move (-want +got):\n%s", diff)
+	}
+}
+
+// checkServerTimeout checks the timeout of the configuration that the agent has written.
+func (s *scriptSite) checkServerTimeout(m *machinetest.Machine, want time.Duration) {
+	s.Helper()
+	content := []byte(m.Run("cat", "/etc/haproxy/doproxy.cfg"))
+	if !haproxy.IsOwnFile(content) {
+		s.Fatalf("%s: got the script's configuration, want the agent's", m.Name)
+	}
+	line := regexp.MustCompile(`timeout server (\S+)`).FindSubmatch(content)
+	if got, err := time.ParseDuration(string(line[1])); err != nil || got != want {
+		s.Errorf("%s: got %q, want %v", m.Name, line[0], want)
+	}
+}
+
+// checkSlowRequest sends a request that takes 31 s: longer than doproxy's default timeout, and shorter than the script's.
+func (s *scriptSite) checkSlowRequest(m *machinetest.Machine, droplets []int) {
+	s.Helper()
+	for _, id := range droplets {
+		if _, err := s.cloud.Admin.SetDroplet(s.Context(), id, dosim.DropletChange{Slow: new(dosim.Duration(time.Second))}); err != nil {
+			s.Fatal(err)
+		}
+	}
+	if got := statusOf(m, "/slow?ms=30000"); got != "200" {
+		s.Errorf("a request of 31 s: got the status %s, want 200", got)
+	}
+}
+
+func statusOf(m *machinetest.Machine, path string) string {
+	return m.Run("curl", "-so", "/dev/null", "-w", "%{http_code}", "http://"+m.Addresses[0].String()+path)
+}
+
+// TestMigrationOfOwnDirectives has a deny rule and a longer timeout in the script's configuration, and uses the owner's etcd. After the way
+// back, the next setup must create a new cluster.
+//
+//test:schedule alone (its machines would starve the clusters of other tests)
+//test:tier release
+//test:part machines
+func TestMigrationOfOwnDirectives(t *testing.T) {
+	t.Parallel()
+	s := startScriptSite(t)
+	m := s.boot("lb-1")[0]
+	droplets := s.serveByScript(m, "auto-nginx-0", "auto-nginx-1")
+	m.Copy(program(t, "etcd"), "/root/etcd")
+	m.Copy(program(t, "etcdctl"), "/root/etcdctl")
+	m.Run("systemd-run", "/root/etcd", "--data-dir=/root/data")
+	s.mustType(m, "", `echo 'etcd: {endpoints: ["http://127.0.0.1:2379"]}' >>doproxy.yml
+sed -i -e '/frontend/a http-request deny if { path_beg /admin }' -e 's/client 50000/client 2m/' /etc/haproxy/haproxy.cfg
+systemctl reload haproxy`)
+
+	s.mustFail(m, "", migrationSteps.printed(t, s.standIns), "does not carry over: http-request deny if { path_beg /admin }")
+	if got := statusOf(m, "/admin"); got != "403" {
+		t.Errorf("without the owner's agreement: got the status %s, want 403", got)
+	}
+	s.mustType(m, "", "doproxy setup --yes --drop-directives doproxy.yml")
+	s.checkServerTimeout(m, 50*time.Second)
+	s.checkSlowRequest(m, droplets)
+	s.mustType(m, "", "doproxy setup --yes doproxy.yml")
+	if got, want := m.Run("cat", "/etc/doproxy/doproxy.yml"), "client: 2m"; !strings.Contains(got, want) {
+		t.Errorf("after a second setup: got %q, want %q in it", got, want)
+	}
+
+	s.follow(m, "", migrationReturn)
+	if got := m.Run("/root/etcdctl", "get", "--keys-only", "--prefix", "/doproxy/"); got != "" {
+		t.Errorf("after the way back: got the keys %q, want none", got)
+	}
+	s.deleteClusterTag(droplets[0])
+	s.mustType(m, "", "doproxy setup --yes --drop-directives doproxy.yml")
 	if diff := cmp.Diff(droplets, printedIDs(m)); diff != "" {
 		t.Errorf("droplets of the second move (-want +got):\n%s", diff)
 	}
@@ -394,6 +471,7 @@ func TestMigrationMistakes(t *testing.T) {
 	s.serveByScript(first, "auto-nginx-0")
 	s.serveByScript(second, "other-0")
 	s.mustType(first, "", "apt-get install -y ./doproxy_*_amd64.deb; cp doproxy.yml inventory user-data.yml /etc/doproxy; doproxy setup --yes")
+	s.checkServerTimeout(first, 50*time.Second)
 	stop := s.watch(second)
 
 	s.mustType(second, "", "apt-get install -y ./doproxy_*_amd64.deb")
@@ -422,16 +500,18 @@ func TestMigrationOfAnotherPort(t *testing.T) {
 	s := startScriptSite(t)
 	m := s.boot("lb-1")[0]
 	s.serveByScript(m, "auto-nginx-0")
-	s.mustType(m, "", `sed -i '/^frontend/a bind :8080' /etc/haproxy/haproxy.cfg; systemctl reload haproxy`)
+	s.mustType(m, "", `sed -i '/frontend/a bind :8080' /etc/haproxy/haproxy.cfg; systemctl reload haproxy`)
 	stop := s.watch(m)
 
-	s.mustFail(m, "", migrationSteps.printed(t, s.standIns), "it also listens on port 8080")
+	s.mustFail(m, "", migrationSteps.printed(t, s.standIns), "does not carry over: bind :8080")
+	const setup = "doproxy setup --yes --drop-directives doproxy.yml"
+	s.mustFail(m, "", setup, "it also listens on port 8080")
 	if got, want := m.Run("ss", "-Hltn", "sport = :80"), "0.0.0.0:80"; !strings.Contains(got, want) {
 		t.Errorf("got the listeners %q, want %s, which the takeover can keep", got, want)
 	}
 	s.mustType(m, "", `sed 's/s-1vcpu-1gb/s-1vcpu-2gb/' doproxy.yml >corrected.yml; doproxy apply --no-wait -f corrected.yml
-echo 'haproxy: {bind: ["*:80", "*:8080"]}' >>/etc/doproxy/doproxy.yml`)
-	if said, want := s.mustType(m, "", "doproxy setup --yes doproxy.yml"), "differs in pool web"; !strings.Contains(said, want) {
+sed -i 's/^haproxy:$/&\n  bind: ["*:80", "*:8080"]/' /etc/doproxy/doproxy.yml`)
+	if said, want := s.mustType(m, "", setup), "differs in pool web"; !strings.Contains(said, want) {
 		t.Errorf("got %q, want %q", said, want)
 	}
 	if err := s.ask(m.Addresses[0].String() + ":8080"); err != nil {
