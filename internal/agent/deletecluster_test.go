@@ -26,29 +26,33 @@ func TestOnlyTheLastNodeDeletesTheClustersKeys(t *testing.T) {
 		"another still runs": {[]inventory.Op{member("lb-2", left), {Key: keys.Node("lb-2")}}, []string{"lb-2"}},
 		"unreadable":         {[]inventory.Op{{Key: keys.Member("lb-2"), Value: []byte("?")}}, []string{"lb-2"}},
 	} {
-		t.Run(name, func(t *testing.T) {
-			ops := append(test.records, member("lb-1", time.Time{}), inventory.Op{Key: keys.Meta()}, inventory.Op{Key: neighbour.Meta()})
-			for i := range 2 * inventory.MaxOps {
-				ops = append(ops, inventory.Op{Key: keys.Event(strconv.Itoa(i))})
-			}
-			store := inventorytest.NewMemory()
-			for _, txn := range inventorytest.Transactions(ops) {
-				if _, err := store.Commit(t.Context(), txn); err != nil {
-					t.Fatal(err)
-				}
-			}
+		ops := append(test.records, member("lb-1", time.Time{}), inventory.Op{Key: keys.Meta()}, inventory.Op{Key: neighbour.Meta()})
+		for i := range 2 * inventory.MaxOps {
+			ops = append(ops, inventory.Op{Key: keys.Event(strconv.Itoa(i))})
+		}
+		store := memoryStoreWith(t, ops)
 
-			others, err := deleteClusterKeys(t.Context(), store, keys, "lb-1")
-			if err != nil || !slices.Equal(others, test.wantOthers) {
-				t.Errorf("got %v and %v, want %v", others, err, test.wantOthers)
-			}
-			want := len(ops)
-			if test.wantOthers == nil {
-				want = 1 // the neighbour's
-			}
-			if listing, err := store.List(t.Context(), "/"); err != nil || len(listing.KVs) != want {
-				t.Errorf("got %d keys and %v, want %d", len(listing.KVs), err, want)
-			}
-		})
+		others, err := deleteClusterKeys(t.Context(), store, keys, "lb-1")
+		if err != nil || !slices.Equal(others, test.wantOthers) {
+			t.Errorf("%s: got %v and %v, want %v", name, others, err, test.wantOthers)
+		}
+		want := len(ops)
+		if test.wantOthers == nil {
+			want = 1 // the neighbour's
+		}
+		if listing, err := store.List(t.Context(), "/"); err != nil || len(listing.KVs) != want {
+			t.Errorf("%s: got %d keys and %v, want %d", name, len(listing.KVs), err, want)
+		}
 	}
+}
+
+func memoryStoreWith(t *testing.T, ops []inventory.Op) inventory.Store {
+	t.Helper()
+	store := inventorytest.NewMemory()
+	for _, txn := range inventorytest.Transactions(ops) {
+		if _, err := store.Commit(t.Context(), txn); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return store
 }

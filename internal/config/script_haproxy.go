@@ -21,7 +21,7 @@ type ScriptHAProxy struct {
 // IsLegacy reports whether the file is the script's.
 func (f *File) IsLegacy() bool { return f.DropletOptions != DropletOptionsFile{} }
 
-// ReadScriptHAProxy returns the configuration that belongs to f, or nil if f is not the script's. The script writes it to f's directory dir,
+// ReadScriptHAProxy returns the configuration that belongs to f, or nil if f is not the script's. The script writes it to f's directory,
 // and installs a copy. The copy counts if this machine has it, because it serves, and may have been edited.
 func (f *File) ReadScriptHAProxy(dir string) (*ScriptHAProxy, error) {
 	if !f.IsLegacy() {
