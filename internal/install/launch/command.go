@@ -15,6 +15,7 @@ import (
 	"github.com/doproxy/doproxy/internal/cli"
 	"github.com/doproxy/doproxy/internal/cli/command"
 	"github.com/doproxy/doproxy/internal/config"
+	"github.com/doproxy/doproxy/internal/install/directives"
 	"github.com/doproxy/doproxy/internal/remote/provision"
 	"github.com/doproxy/doproxy/inventory/secret"
 )
@@ -37,6 +38,7 @@ type request struct {
 	isDryRun, isUndo, isAgreed     bool
 	isDefaultFile                  bool // file was not named
 	deletesPools, allowsOAuth      bool
+	dropsDirectives                bool
 }
 
 // Command is `doproxy launch`.
@@ -92,6 +94,7 @@ automatically, but replaces a lost load balancer only when you run this command 
 	f.StringVar(&q.program, "program", "", "`FILE` with the doproxy binary for new load balancers (default: the cluster's, or this one)")
 	f.StringVar(&q.backup, "backup", "", "backup `FILE` or bucket URL to restore if all load balancers are deleted or powered off")
 	f.StringVar(&q.recoveryKey, "recovery-key", "", "`FILE` with the key of the backups in the bucket")
+	f.BoolVar(&q.dropsDirectives, directives.Flag, false, directives.Usage)
 	f.BoolVar(&q.isDryRun, "dry-run", false, "show the plan and its cost without changing anything")
 	f.BoolVar(&q.isUndo, "undo", false, "same as doproxy cluster delete")
 	f.BoolVar(&q.deletesPools, "delete-pools", false, "as in doproxy cluster delete")

@@ -162,6 +162,9 @@ func (pl *planner) confirmPlan(ctx context.Context, q *request) (*plan, error) {
 		pl.showPlan(p)
 		pl.showCorrection(p)
 	}
+	if err := pl.confirmScript(q.file, q.dropsDirectives || q.isDryRun); err != nil {
+		return nil, err
+	}
 	if q.isDryRun {
 		if pl.console.IsJSON() {
 			return nil, pl.console.JSON(pl.planJSON(p))
