@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -12,6 +13,12 @@ import (
 func SurplusProtected(pool string, wanted, kept int32) error {
 	return OperationStopped(pool, fmt.Sprintf("the desired size is %d, but %d droplets remain because they are protected from deletion: "+
 		"run `doproxy droplet unprotect NAME` to allow deleting one", wanted, kept))
+}
+
+// SurplusOpen is SurplusProtected for a pool with open droplets. pool is the pool's ID.
+func SurplusOpen(pool string, wanted, kept int) error {
+	return OperationStopped(PoolName(pool), fmt.Sprintf("the desired size is %d, but %d droplets remain because they are protected from "+
+		"deletion; %s: once no client uses it, run `%s`", wanted, kept, inventory.StrandsText, inventory.CloseCommand(pool)))
 }
 
 // PoolHasMembers rejects a request that needs a template. pool is the pool's ID.

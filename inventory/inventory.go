@@ -108,6 +108,9 @@ type Pool struct {
 	// bear the pool's tag, ImportProtected those to protect from deletion. Sorted.
 	ImportUntagged  []int64 `json:"import_untagged,omitempty"`
 	ImportProtected []int64 `json:"import_protected,omitempty"`
+	// OpenDroplets has the IDs of imported droplets that an old load balancer may still use, from the request until the owner closes them.
+	// No managed firewall restricts them. It may name droplets that no longer exist. Sorted.
+	OpenDroplets []int64 `json:"open_droplets,omitempty"`
 	// Cause is what changed Desired, Remove or Import last; nil in records from before that member.
 	Cause *Cause `json:"cause,omitempty"`
 	// Lock is nil unless a command has locked the pool. It is no part of PoolSpec, so that no file or rollback ends it.

@@ -9,6 +9,11 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
+// RenameDuplicates is Client.RenameDuplicates.
+func (a *Account) RenameDuplicates(ctx context.Context, ids []int64, prefix string) error {
+	return a.c.RenameDuplicates(ctx, ids, prefix)
+}
+
 // RenameDuplicates renames droplets that share a name to prefix-N, except the first of each
 // name: doproxy identifies a droplet by its name, and DOProxy could use one twice, because it
 // counted from the number of droplets. An id that does not exist is skipped. It returns nil

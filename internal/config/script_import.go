@@ -45,3 +45,14 @@ func (s *ScriptImport) Keys(inventoryFile, userDataFile string) ([]byte, error) 
 	}
 	return f.YAML()
 }
+
+// InventoryFile returns the value of inventory_file.
+func (s *Shared) InventoryFile() string { return s.script.InventoryFile }
+
+// HasScriptPool reports whether the script's keys define the file's only pool, OldPool.
+func (s *Shared) HasScriptPool() bool { return s.script.DropletOptions != DropletOptionsFile{} }
+
+// ReadScriptImport reads the file's inventory. See the function ReadScriptImport.
+func (s *Shared) ReadScriptImport() (*ScriptImport, error) {
+	return ReadScriptImport(s.path, &s.script)
+}

@@ -28,6 +28,8 @@ type Shared struct {
 	Warnings []string
 
 	hasSettings bool
+	path        string
+	script      File // only the keys of the script of 2015 that an import needs
 	rest        File // without pools and settings
 }
 
@@ -61,7 +63,8 @@ func LoadShared(path string) (*Shared, error) {
 	if err := p.err(); err != nil {
 		return nil, err
 	}
-	s := &Shared{DigitalOcean: f.DigitalOcean, Store: f.Store}
+	s := &Shared{DigitalOcean: f.DigitalOcean, Store: f.Store, path: path}
+	s.script = File{InventoryFile: f.InventoryFile, DropletOptions: f.DropletOptions}
 	if slices.ContainsFunc(clusterKeys, p.has) {
 		s.Sources = Sources{}
 		d, err := parseWithSources(path, data, workstation(), s.Sources)

@@ -23,10 +23,15 @@ func reportProtectedSurplus(p *draft.Pool, n int) {
 	}
 	slices.Sort(protected)
 	shown := prose.List(protected, 5)
-	p.Notes.AddCondition("protected "+p.Name(), condition.FleetHeld, p.Name(), "", fmt.Sprintf(
-		"pool %s is %d above its desired size of %d because these droplets are protected: %s",
-		p.Name(), n, p.Record().Desired, shown)).Fix = fmt.Sprintf(
-		"allow deletion with `doproxy droplet unprotect NAME`, or change the desired size with `doproxy scale %s=N`", p.Name())
+	message := fmt.Sprintf("pool %s is %d above its desired size of %d because these droplets are protected: %s",
+		p.Name(), n, p.Record().Desired, shown)
+	command := "doproxy droplet unprotect NAME"
+	if len(p.View.State.OpenDroplets(p.Record())) > 0 {
+		message += "; " + inventory.StrandsText
+		command = inventory.CloseCommand(p.Name())
+	}
+	p.Notes.AddCondition("protected "+p.Name(), condition.FleetHeld, p.Name(), "", message).Fix = fmt.Sprintf(
+		"allow deletion with `%s`, or change the desired size with `doproxy scale %s=N`", command, p.Name())
 }
 
 // exemptProtected drops the candidates that have deletion protection.

@@ -22,6 +22,7 @@ func (pr *poolReconciler) importDroplets() {
 		} else if kind, why := pr.view.ImportRejection(id); kind != "" {
 			pool := p.EditPool()
 			endImport(pool, id)
+			pool.OpenDroplets = pool.WithoutOpen(id).OpenDroplets
 			pool.Desired = max(pool.Desired-1, pool.Min)
 			p.AddEvent(kind, fmt.Sprintf("droplet %d: %s", id, why)).Parameters = map[string]string{
 				condition.ParameterDropletID: strconv.FormatInt(id, 10), condition.ParameterReason: why,

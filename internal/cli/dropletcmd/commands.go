@@ -15,6 +15,7 @@ func Add(c *session.CLI, root *cobra.Command) {
 	}
 	list := printCommand(c)
 	cmd.RunE = list.RunE
-	cmd.AddCommand(list, showCommand(c), createCommand(c), deleteCommand(c), protectCommand(c), unprotectCommand(c), importCommand(c))
+	cmd.AddCommand(list, showCommand(c), createCommand(c), deleteCommand(c), protectCommand(c), unprotectCommand(c), importCommand(c),
+		closeCommand(c))
 	root.AddCommand(cmd, drainCommand(c), undrainCommand(c))
 }

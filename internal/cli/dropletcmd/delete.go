@@ -64,6 +64,7 @@ Ctrl-C stops waiting but does not cancel the request.`,
 func deleteDroplets(s *session.Session, req *doproxyv1.DeleteDropletsRequest) error {
 	isBrief := req.GetNoWait() || req.GetValidateOnly()
 	res, err := progress.FirstResponse(s, progress.Idempotent, s.DeleteDroplets, req)
+	warnOfStranding(s, res.GetProgress().GetDroplets())
 	p, err := followRequest(s, req.GetRequestId(), isBrief, res.GetProgress(), err)
 	if err != nil {
 		return err

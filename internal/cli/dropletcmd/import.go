@@ -17,6 +17,7 @@ import (
 	"github.com/doproxy/doproxy/internal/cli/render"
 	"github.com/doproxy/doproxy/internal/cli/session"
 	"github.com/doproxy/doproxy/internal/ui/view"
+	"github.com/doproxy/doproxy/inventory"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -69,11 +70,21 @@ func importDroplets(s *session.Session, opts importOptions) error {
 			return err
 		}
 	}
+	if len(f.imported) > 0 || brief && len(res.GetImporting()) > 0 {
+		explainOpen(s, pool, opts.Unprotected)
+	}
 	out := map[string]any{"dry_run": opts.DryRun, "requested": output.ProtoJSON(res), "imported": f.imported, "refused": f.refused}
 	if err := s.Show(out, ""); err != nil {
 		return err
 	}
 	return f.failure()
+}
+
+func explainOpen(s *session.Session, pool string, isUnprotected bool) {
+	s.Print(fmt.Sprintf("Imported droplets stay open to their old load balancer until `%s`.\n", inventory.CloseCommand(pool)))
+	if isUnprotected {
+		s.Warnf("--no-protect lets the pool delete them: %s", inventory.StrandsText)
+	}
 }
 
 func requestImport(s *session.Session, req *doproxyv1.ImportDropletsRequest) (*doproxyv1.ImportDropletsResponse, error) {

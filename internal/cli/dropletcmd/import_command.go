@@ -24,7 +24,8 @@ the inventory are skipped, so it is safe to run again.
 
 Droplets without the tag doproxy-pool:POOL are listed with their name, image and creation
 date, and imported only after confirmation. The cluster's load balancers are never
-imported. Imported droplets are protected from deletion until doproxy droplet unprotect.
+imported. Until doproxy droplet close, imported droplets are protected from deletion, and
+no managed firewall cuts off their old load balancer.
 The exit code is 3 for an unknown droplet, and 4 for other rejections.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

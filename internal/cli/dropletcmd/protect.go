@@ -62,10 +62,16 @@ func setProtection(s *session.Session, req *doproxyv1.SetDropletProtectionReques
 	if err != nil {
 		return err
 	}
+	if !req.GetProtected() {
+		warnOfStranding(s, res.GetDroplets())
+	}
 	text := view.Each(res.GetDroplets(), func(d *doproxyv1.Droplet) string {
 		is := output.If(req.GetValidateOnly(), "could be deleted", "may be deleted")
 		if d.GetProtected() {
 			is = output.If(req.GetValidateOnly(), "would be protected from deletion", "protected from deletion")
+		}
+		if req.GetClose() {
+			is = output.If(req.GetValidateOnly(), "would be closed", "closed") + ", and " + is
 		}
 		return fmt.Sprintf("%s (id: %s): %s.\n", output.Sanitize(d.GetHostname()), output.DropletID(d.GetId()), is)
 	})

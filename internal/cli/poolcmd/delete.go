@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -180,6 +181,11 @@ func (d deletion) checkRemovable(pool *doproxyv1.Pool, droplets []*doproxyv1.Dro
 		if droplet.GetProtected() {
 			protected = append(protected, droplet.GetHostname())
 		}
+	}
+	isHeldOpen := func(d *doproxyv1.Droplet) bool { return d.GetOpen() && d.GetProtected() }
+	if slices.ContainsFunc(droplets, isHeldOpen) {
+		return reject("the pool has open droplets: "+inventory.StrandsText,
+			"once no client uses that load balancer, run `"+inventory.CloseCommand(output.PoolID(pool.GetName()))+"`")
 	}
 	if len(protected) > 0 {
 		return reject("protected from deletion: "+view.List(protected), "run `doproxy droplet unprotect "+strings.Join(protected, " ")+"`")

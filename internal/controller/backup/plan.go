@@ -46,6 +46,11 @@ func digestOf(st *inventory.State) string {
 			parts["protected "+d.Name] = d.ID
 		}
 	}
+	for p := range st.Pools.Values() {
+		if len(p.OpenDroplets) > 0 {
+			parts["open "+p.Name] = p.OpenDroplets
+		}
+	}
 	sum := sha256.New()                    // Meta.HashKey is part of the input, so the digest confirms no guess of a secret
 	_ = json.NewEncoder(sum).Encode(parts) // records always marshal
 	return hex.EncodeToString(sum.Sum(nil))

@@ -45,6 +45,8 @@ type pool struct {
 	tcpPort uint16
 	regions []string
 	inbound []Rule
+	// open has the IDs of imported droplets that must stay reachable for whoever reached them before.
+	open []int64
 }
 
 func desiredOf(s *inventory.State) *desired {
@@ -77,7 +79,7 @@ func desiredOf(s *inventory.State) *desired {
 func poolOf(s *inventory.State, p *inventory.Pool) pool {
 	out := pool{
 		name: p.Name, digest: s.FirewallDigest(p), isPaused: p.Paused != nil || s.Pause != nil,
-		tcpPort: p.Backend.TCPPort, hasMembers: p.Members != nil,
+		tcpPort: p.Backend.TCPPort, hasMembers: p.Members != nil, open: p.OpenDroplets,
 	}
 	use := func(b inventory.Backend) {
 		out.ports = append(out.ports, b.DropletPorts()...)

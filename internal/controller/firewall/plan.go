@@ -284,13 +284,11 @@ func (in *input) planTags(p pool, firewall, tag string, isPending bool) *change 
 		if d.Pool != p.name || in.isBalancer(d) {
 			continue
 		}
-		if !slices.Contains(d.Tags, tag) {
+		if !slices.Contains(d.Tags, tag) && !in.wouldCutOff(p, d) {
 			add.droplets = append(add.droplets, d.ID)
 		}
-		for _, other := range d.Tags {
-			if other != tag && strings.HasPrefix(other, poolTagPrefix) && cmp.Or(remove.tag, other) == other {
-				remove.tag, remove.droplets = other, append(remove.droplets, d.ID)
-			}
+		if !slices.Contains(p.open, d.ID) {
+			remove.addFormerTag(d, tag)
 		}
 	}
 	switch {
@@ -300,6 +298,22 @@ func (in *input) planTags(p pool, firewall, tag string, isPending bool) *change 
 		return remove
 	}
 	return nil
+}
+
+// addFormerTag adds a droplet that has the tag of another pool's firewall. One change removes only one tag.
+func (c *change) addFormerTag(d *cloud.Droplet, current string) {
+	for _, other := range d.Tags {
+		if other != current && strings.HasPrefix(other, poolTagPrefix) && cmp.Or(c.tag, other) == other {
+			c.tag = other
+			c.droplets = append(c.droplets, d.ID)
+		}
+	}
+}
+
+// wouldCutOff reports whether the pool's firewall would be the first on an open droplet. A further one only admits the load balancers.
+func (in *input) wouldCutOff(p pool, d *cloud.Droplet) bool {
+	firewalls, _ := in.filter(d)
+	return slices.Contains(p.open, d.ID) && len(firewalls) == 0
 }
 
 // isBalancer reports whether a droplet runs a node. A pool's firewall would cut it off from clients and the store.

@@ -412,6 +412,8 @@ type outcome struct {
 	Unrecovered []string `json:"unrecovered_pools,omitempty"`
 	// Failing are the pools for which the command exits with 4.
 	Failing []string `json:"failing_pools,omitempty"`
+	// Open are the imported droplets that are still open to the script's load balancer.
+	Open []string `json:"open_droplets,omitempty"`
 	// Sites have the pools' URLs, while URL is the cluster's address. Records are for the operator to create.
 	Sites   []view.Site   `json:"sites,omitempty"`
 	Records []view.Record `json:"dns_records,omitempty"`
@@ -429,7 +431,7 @@ type nodeOutcome struct {
 // finish waits until the cluster serves.
 func (l *launcher) finish(ctx context.Context, member *provision.Remote) (*outcome, error) {
 	known := l.folder.read()
-	l.wait = waiter{invocation: l.invocation, member: member, isNew: l.isNew, isManaged: l.stored != nil}
+	l.wait = waiter{invocation: l.invocation, member: member, isNew: l.isNew, isManaged: l.stored != nil, imports: len(l.imports) > 0}
 	out := &outcome{Name: l.cluster, UID: known.UID, Context: l.cluster, Folder: l.folder.path}
 	for _, name := range l.machineNames() {
 		m := known.Machines[name]
@@ -447,6 +449,9 @@ func (l *launcher) finish(ctx context.Context, member *provision.Remote) (*outco
 		out.URL = "http://[" + address + "]/"
 	}
 	if err := l.correctPools(ctx, member, l.correction); err != nil {
+		return out, err
+	}
+	if err := l.importDroplets(ctx, member); err != nil {
 		return out, err
 	}
 	if err := l.applyProject(ctx, member); err != nil {
@@ -486,6 +491,9 @@ func (l *launcher) finish(ctx context.Context, member *provision.Remote) (*outco
 	}
 	l.steps.Done("address", out.URL)
 	if err := l.wait.awaitVerdicts(ctx); err != nil {
+		return out, err
+	}
+	if err := l.addOpenDroplets(ctx, member, out); err != nil {
 		return out, err
 	}
 	current, err := l.wait.status(ctx)

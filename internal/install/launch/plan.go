@@ -57,6 +57,8 @@ type spec struct {
 	programSource string
 
 	correction correction
+	// imports are the droplets of the script's inventory, in its order, if this run imports them.
+	imports []cloud.Droplet
 
 	hasEtcd  bool // launch installs an etcd member on each load balancer
 	isNew    bool // the cluster did not exist when this run began

@@ -213,6 +213,9 @@ func (pl *planner) planLaunch(ctx context.Context, q *request) (*plan, error) {
 	if err := pl.chooseStore(q, s); err != nil {
 		return nil, err
 	}
+	if err := pl.planImport(ctx); err != nil {
+		return nil, err
+	}
 	if known.Region == "" {
 		if err := pl.placeBesideMembers(ctx); err != nil {
 			return nil, err

@@ -82,7 +82,7 @@ func (w *waiter) awaitPools(ctx context.Context) error {
 				state += ": " + why
 			}
 			w.showCauses(ctx, p, s.Conditions)
-			if p.CreateBackoff.GetMessage() == "" && p.Starting > 0 && p.Members == nil { // the pool's own boot deadline bounds this
+			if w.isBooting(p) { // the pool's own boot deadline bounds this
 				deadline = time.Now().Add(bootTime)
 			}
 			missing = append(missing, place+": "+state)
@@ -98,6 +98,12 @@ func (w *waiter) awaitPools(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// isBooting reports whether a pool waits for droplets that it has created.
+func (w *waiter) isBooting(p *pb.Pool) bool {
+	hasExistingServers := p.GetMembers() != nil || w.imports
+	return !hasExistingServers && p.GetStarting() > 0 && p.GetCreateBackoff().GetMessage() == ""
 }
 
 // retryLimitedPools ends the backoff of pools that ran into the droplet limit before this run: the user may have raised it since.

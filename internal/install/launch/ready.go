@@ -16,6 +16,7 @@ type waiter struct {
 	*invocation
 	member           dialer
 	isNew, isManaged bool
+	imports          bool // the pool waits for imported droplets, which have no boot deadline
 
 	hasPools    bool
 	outdated    []*pb.Condition // what has changed since the restored backup

@@ -27,6 +27,7 @@ type cloudAccount interface {
 	cloud.Projects
 	cloudaccess.Firewalls
 	cloudaccess.Keys
+	RenameDuplicates(ctx context.Context, ids []int64, prefix string) error
 	ReservedIPv4s(ctx context.Context) ([]cloud.ReservedIP, error)
 	Records(ctx context.Context, domain, name string) ([]cloud.DNSRecord, error)
 	DeleteRecord(ctx context.Context, domain string, id int64) error

@@ -47,6 +47,7 @@ func (pl *planner) showPlan(p *plan) {
 	if pl.isNew && len(pl.shared.Pools) > 0 && *pl.firewallSettings().Managed {
 		rows = append(rows, []string{"pool firewalls", poolFirewallsText(pl)})
 	}
+	rows = append(rows, pl.importRows()...)
 	if pl.project != "" {
 		rows = append(rows, []string{"project", pl.project + " (existing)"})
 	}
@@ -165,6 +166,7 @@ type planOutcome struct {
 	Pools      int64    `json:"pools_cost_hourly_micros,omitempty"`
 	// Corrected are the pools of an unfinished launch that the file changes. Pools is then their price.
 	Corrected []string `json:"corrected_pools,omitempty"`
+	Import    []int64  `json:"import,omitempty"`
 }
 
 func (w *spec) planJSON(p *plan) planOutcome {
@@ -174,7 +176,7 @@ func (w *spec) planJSON(p *plan) planOutcome {
 		DryRun: true, Name: w.name, Region: t.Region, Size: t.Size, Image: t.Image, Settings: p.settings,
 		Keep: names(p.keep), Create: append([]string{}, p.create...), Firewall: p.firewall != nil, ReservedIP: p.reserve,
 		Recovers: len(p.recoverFrom) > 0 || p.rebuilds, Before: int64(p.before), After: int64(p.after), Delete: names(p.lost),
-		Pools: int64(cmp.Or(p.mostPooled, corrected)), Corrected: w.correction.poolNames(),
+		Pools: int64(cmp.Or(p.mostPooled, corrected)), Corrected: w.correction.poolNames(), Import: w.importIDs(),
 	}
 }
 
@@ -186,6 +188,7 @@ func (l *launcher) showOutcome(out *outcome) {
 		l.console.Printf("Not every site works yet: see the warnings above.\n")
 	}
 	l.showRecords(out)
+	l.showRemainingSteps(out)
 	switch {
 	case l.rebuilds && l.backup == nil:
 		l.console.Printf("It has adopted the droplets, but not their pools' settings or certificates. Restore them now:\n"+

@@ -387,6 +387,7 @@ type shell struct {
 	founded  int // how many clusters were begun
 	pools    []*doproxyv1.Pool
 	settings *doproxyv1.Settings
+	imported []int64
 	unready  []string // of every node
 	updates  string   // the output of os-updates
 	// records and conditions are those of the status.
@@ -802,5 +803,10 @@ func (f *fakeDroplets) ListDroplets(ctx context.Context, _ *doproxyv1.ListDrople
 			})
 		}
 	}
+	f.s.edit(func() {
+		for _, id := range f.s.imported {
+			answer.Droplets = append(answer.Droplets, &doproxyv1.Droplet{Pool: "pools/web", Hostname: fmt.Sprint(id), Id: id, Open: true})
+		}
+	})
 	return answer, err
 }

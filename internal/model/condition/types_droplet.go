@@ -23,6 +23,7 @@ const (
 	DropletUnaddressed   inventory.EventType = "droplet.unaddressed"
 	DropletUnhealthy     inventory.EventType = "droplet.unhealthy"
 	DropletUntagged      inventory.EventType = "droplet.untagged"
+	ImportOpen           inventory.EventType = "import.open"
 	DrainWaiting         inventory.EventType = "drain.waiting"
 
 	DropletAdopted          inventory.EventType = "droplet.adopted"
@@ -39,6 +40,7 @@ const (
 	DropletsCreateRequested inventory.EventType = "droplets.create_requested"
 	DropletsDeleteRequested inventory.EventType = "droplets.delete_requested"
 	DropletsImportRequested inventory.EventType = "droplets.import_requested"
+	DropletsClosed          inventory.EventType = "droplets.closed"
 	DropletsProtected       inventory.EventType = "droplets.protected"
 	DropletsUnprotected     inventory.EventType = "droplets.unprotected"
 
@@ -132,6 +134,14 @@ var dropletTypes = []Entry{
 		Fix:     "Allow its deletion with doproxy droplet unprotect NAME.",
 		Paging:  Paging{AddsImpact: true},
 		Guide:   Guide{Links: []Link{ToDroplets}},
+	},
+	{
+		Type: ImportOpen, Kind: Condition, Severity: Warning,
+		Meaning:  "Imported droplets are still open to their old load balancer.",
+		Fix:      "Once no client uses it, run doproxy droplet close.",
+		Paging:   Paging{Never: true},
+		Progress: Unrelated,
+		Guide:    Guide{Links: []Link{ToDroplets}},
 	},
 	{
 		Type: DropletRefused, Kind: Condition, Severity: Warning, Tone: Failure,
@@ -250,6 +260,7 @@ var dropletTypes = []Entry{
 	{Type: DropletsCreateRequested, Kind: Event, Meaning: "A request creates droplets."},
 	{Type: DropletsDeleteRequested, Kind: Event, Tone: Caution, Meaning: "A request deletes droplets."},
 	{Type: DropletsImportRequested, Kind: Event, Meaning: "An import is requested."},
+	{Type: DropletsClosed, Kind: Event, Meaning: "Imported droplets are closed to their old load balancer."},
 	{Type: DropletsProtected, Kind: Event, Meaning: "Droplets are protected from deletion."},
 	{Type: DropletsUnprotected, Kind: Event, Meaning: "Deletion protection is removed."},
 

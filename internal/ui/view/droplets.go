@@ -40,6 +40,9 @@ func DropletState(d *pb.Droplet) Cell {
 	if d.GetProtected() {
 		c.Text += ", protected"
 	}
+	if d.GetOpen() {
+		c.Text += ", open"
+	}
 	if d.GetOutdated() {
 		c.Text += ", outdated template"
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/prose"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -34,7 +35,7 @@ func ForecastText(f *pb.Forecast) string {
 		lines = append(lines, rolloutForecast(rollout, false)...)
 	}
 	lines = append(lines, variantForecast(f)...)
-	say("%s", CostText(f.GetCostHourlyBeforeMicros(), f.GetCostHourlyAfterMicros()))
+	say("%s", forecastCost(f))
 	if text := autoscalerForecast(f.GetAutoscaler()); text != "" {
 		say("%s", text)
 	}
@@ -42,9 +43,20 @@ func ForecastText(f *pb.Forecast) string {
 		say("Not included: %s (price unknown).", strings.Join(sizes, ", "))
 	}
 	for _, c := range f.GetConditions() {
-		say("Blocked: %s", WithFix(c.GetMessage(), c.GetFix()))
+		if !isCostUnknown(c) {
+			say("Blocked: %s", WithFix(c.GetMessage(), c.GetFix()))
+		}
 	}
 	return strings.Join(lines, "\n") + "\n"
+}
+
+func isCostUnknown(c *pb.Condition) bool { return c.GetType() == string(condition.ForecastCostUnknown) }
+
+func forecastCost(f *pb.Forecast) string {
+	if slices.ContainsFunc(f.GetConditions(), isCostUnknown) {
+		return "Cost: not known until the droplets are imported."
+	}
+	return CostText(f.GetCostHourlyBeforeMicros(), f.GetCostHourlyAfterMicros())
 }
 
 // CostText is the cost an hour, before and after.

@@ -842,7 +842,10 @@ type SetDropletProtectionRequest struct {
 	// same droplets as in that listing.
 	Etag string `protobuf:"bytes,3,opt,name=etag,proto3" json:"etag,omitempty"`
 	// Dry run: validate the request and return the result without changing anything.
-	ValidateOnly  bool `protobuf:"varint,4,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	ValidateOnly bool `protobuf:"varint,4,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	// Also close imported droplets to their old load balancer, so that the pool's managed firewall
+	// applies to them. This cannot be undone.
+	Close         bool `protobuf:"varint,5,opt,name=close,proto3" json:"close,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -901,6 +904,13 @@ func (x *SetDropletProtectionRequest) GetEtag() string {
 func (x *SetDropletProtectionRequest) GetValidateOnly() bool {
 	if x != nil {
 		return x.ValidateOnly
+	}
+	return false
+}
+
+func (x *SetDropletProtectionRequest) GetClose() bool {
+	if x != nil {
+		return x.Close
 	}
 	return false
 }
@@ -1259,13 +1269,14 @@ const file_doproxy_v1_droplet_service_proto_rawDesc = "" +
 	"\x04pool\x18\x01 \x01(\v2\x10.doproxy.v1.PoolR\x04pool\x12\x1c\n" +
 	"\timporting\x18\x02 \x03(\x03R\timporting\x120\n" +
 	"\bforecast\x18\x03 \x01(\v2\x14.doproxy.v1.ForecastR\bforecast\x12\x1c\n" +
-	"\toperation\x18\x04 \x01(\tR\toperation\"\xb2\x01\n" +
+	"\toperation\x18\x04 \x01(\tR\toperation\"\xcd\x01\n" +
 	"\x1bSetDropletProtectionRequest\x12-\n" +
 	"\x05names\x18\x01 \x03(\tB\x17\xe0A\x02\xfaA\x11\n" +
 	"\x0fdoproxy/DropletR\x05names\x12!\n" +
 	"\tprotected\x18\x02 \x01(\bB\x03\xe0A\x01R\tprotected\x12\x17\n" +
 	"\x04etag\x18\x03 \x01(\tB\x03\xe0A\x01R\x04etag\x12(\n" +
-	"\rvalidate_only\x18\x04 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\"\x81\x01\n" +
+	"\rvalidate_only\x18\x04 \x01(\bB\x03\xe0A\x01R\fvalidateOnly\x12\x19\n" +
+	"\x05close\x18\x05 \x01(\bB\x03\xe0A\x01R\x05close\"\x81\x01\n" +
 	"\x1cSetDropletProtectionResponse\x12/\n" +
 	"\bdroplets\x18\x01 \x03(\v2\x13.doproxy.v1.DropletR\bdroplets\x120\n" +
 	"\bforecast\x18\x02 \x01(\v2\x14.doproxy.v1.ForecastR\bforecast\"G\n" +

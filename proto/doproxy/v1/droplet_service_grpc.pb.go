@@ -48,9 +48,9 @@ type DropletServiceClient interface {
 	DeleteDroplets(ctx context.Context, in *DeleteDropletsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DeleteDropletsResponse], error)
 	// Imports existing droplets into a pool and increases its desired size. The leader checks each
 	// with DigitalOcean and emits an "import.refused" or "import.unconfirmed" event for any that it
-	// does not import.
+	// does not import. The droplets stay open to their old load balancer: see Droplet.open.
 	ImportDroplets(ctx context.Context, in *ImportDropletsRequest, opts ...grpc.CallOption) (*ImportDropletsResponse, error)
-	// Atomically enables or disables deletion protection for droplets.
+	// Atomically enables or disables deletion protection for droplets, and can close imported ones.
 	SetDropletProtection(ctx context.Context, in *SetDropletProtectionRequest, opts ...grpc.CallOption) (*SetDropletProtectionResponse, error)
 	// Chooses the droplet for a command that the caller will run over SSH, and records it in the
 	// audit log. It neither runs the command nor grants access.
@@ -193,9 +193,9 @@ type DropletServiceServer interface {
 	DeleteDroplets(*DeleteDropletsRequest, grpc.ServerStreamingServer[DeleteDropletsResponse]) error
 	// Imports existing droplets into a pool and increases its desired size. The leader checks each
 	// with DigitalOcean and emits an "import.refused" or "import.unconfirmed" event for any that it
-	// does not import.
+	// does not import. The droplets stay open to their old load balancer: see Droplet.open.
 	ImportDroplets(context.Context, *ImportDropletsRequest) (*ImportDropletsResponse, error)
-	// Atomically enables or disables deletion protection for droplets.
+	// Atomically enables or disables deletion protection for droplets, and can close imported ones.
 	SetDropletProtection(context.Context, *SetDropletProtectionRequest) (*SetDropletProtectionResponse, error)
 	// Chooses the droplet for a command that the caller will run over SSH, and records it in the
 	// audit log. It neither runs the command nor grants access.

@@ -4060,6 +4060,9 @@ type Droplet struct {
 	NodesLive int32 `protobuf:"varint,21,opt,name=nodes_live,json=nodesLive,proto3" json:"nodes_live,omitempty"`
 	// Whether deletion protection is on. It blocks every deletion until it is turned off.
 	Protected bool `protobuf:"varint,22,opt,name=protected,proto3" json:"protected,omitempty"`
+	// Whether the droplet was imported and is still open to its old load balancer. No managed
+	// firewall restricts it until SetDropletProtection closes it.
+	Open bool `protobuf:"varint,52,opt,name=open,proto3" json:"open,omitempty"`
 	// Template generation that the droplet was created from. 0 if unknown.
 	Generation int64 `protobuf:"varint,24,opt,name=generation,proto3" json:"generation,omitempty"`
 	// Whether the template has changed or a restart was requested since the droplet was created. Set
@@ -4276,6 +4279,13 @@ func (x *Droplet) GetNodesLive() int32 {
 func (x *Droplet) GetProtected() bool {
 	if x != nil {
 		return x.Protected
+	}
+	return false
+}
+
+func (x *Droplet) GetOpen() bool {
+	if x != nil {
+		return x.Open
 	}
 	return false
 }
@@ -8072,7 +8082,7 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\vLaggingNode\x12(\n" +
 	"\x04node\x18\x01 \x01(\tB\x14\xe0A\x03\xfaA\x0e\n" +
 	"\fdoproxy/NodeR\x04node\x12\x19\n" +
-	"\x05error\x18\x02 \x01(\tB\x03\xe0A\x03R\x05error\"\xb8\v\n" +
+	"\x05error\x18\x02 \x01(\tB\x03\xe0A\x03R\x05error\"\xd1\v\n" +
 	"\aDroplet\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tB\x03\xe0A\bR\x04name\x12\x1f\n" +
 	"\bhostname\x18\x02 \x01(\tB\x03\xe0A\x03R\bhostname\x12(\n" +
@@ -8105,7 +8115,8 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\rnodes_serving\x18\x14 \x01(\x05B\x03\xe0A\x03R\fnodesServing\x12\"\n" +
 	"\n" +
 	"nodes_live\x18\x15 \x01(\x05B\x03\xe0A\x03R\tnodesLive\x12!\n" +
-	"\tprotected\x18\x16 \x01(\bB\x03\xe0A\x03R\tprotected\x12#\n" +
+	"\tprotected\x18\x16 \x01(\bB\x03\xe0A\x03R\tprotected\x12\x17\n" +
+	"\x04open\x184 \x01(\bB\x03\xe0A\x03R\x04open\x12#\n" +
 	"\n" +
 	"generation\x18\x18 \x01(\x03B\x03\xe0A\x03R\n" +
 	"generation\x12\x1f\n" +

@@ -36,6 +36,8 @@ type recoveryData struct {
 	Authorities [][]byte `json:"authorities,omitempty"`
 	// Protected has the ids of the protected droplets, by name.
 	Protected map[string]int64 `json:"protected,omitempty"`
+	// Open has Pool.OpenDroplets, by pool.
+	Open map[string][]int64 `json:"open,omitempty"`
 	// DNS has the addresses in the records of ingress.dns. They are the lost nodes', and DigitalOcean gives them to other customers.
 	DNS []*inventory.DNSRecords `json:"dns,omitempty"`
 	// SecretKeys decrypt the secrets of the backup's pools.
@@ -48,6 +50,7 @@ func exportRecoveryData(st *inventory.State, keys secrets.Backup) *pb.ExportResp
 	data := recoveryData{UID: st.Meta.UID, HashKey: st.Meta.HashKey, Rebuilt: st.Meta.Rebuilt, Protected: map[string]int64{}}
 	data.SecretKeys = keys
 	data.Withdrawn = exportWithdrawals(st)
+	data.Open = exportOpenDroplets(st)
 	data.ModernCiphers = true
 	data.AbortsOnClose = true
 	for _, name := range slices.Sorted(st.Tokens.Keys()) {
@@ -174,6 +177,7 @@ func (s *Service) decideRecovery(st *inventory.State, data *recoveryData) (d txn
 			res.ProtectedDroplets = append(res.ProtectedDroplets, name)
 		}
 	}
+	s.restoreOpenDroplets(st, &d.Txn, data.Open)
 	for _, name := range data.DNS {
 		if st.DNS.Get(name.FQDN) == nil {
 			d.Txn.Add(inventory.Put(s.Store.Keys, name))

@@ -25,6 +25,7 @@ func Active(st *inventory.State) []inventory.Condition {
 	}
 	for _, p := range st.SortedPools() {
 		derived = append(derived, poolBlockers(st, p)...)
+		derived = append(derived, openDroplets(st, p)...)
 		derived = append(derived, running.Compare(st, p).Conditions()...)
 	}
 	derived = slices.Concat(derived, cloudFailure(st), missingTokens(st), VersionSkew(st, st),

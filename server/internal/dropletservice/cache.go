@@ -32,6 +32,7 @@ type madeDroplet struct {
 	message    *pb.Droplet
 	droplet    *inventory.Droplet
 	isOutdated bool
+	isOpen     bool
 	applied    int // nodes that have applied the droplet's record
 }
 
@@ -46,7 +47,7 @@ func (v *dropletViews) of(st *inventory.State, isOutdated func(*inventory.State,
 	v.reports, v.made = api.ReportsOf(st, v.reports), make(map[string]madeDroplet, len(all))
 	sorted := make([]*pb.Droplet, len(all))
 	for i, d := range all {
-		next := madeDroplet{droplet: d, isOutdated: isOutdated(st, d), applied: v.reports.CountApplied(d)}
+		next := madeDroplet{droplet: d, isOutdated: isOutdated(st, d), isOpen: st.IsOpen(d), applied: v.reports.CountApplied(d)}
 		next.message = v.messageOf(next, before[d.Name])
 		sorted[i], v.made[d.Name] = next.message, next
 	}
@@ -64,11 +65,12 @@ func (v *dropletViews) of(st *inventory.State, isOutdated func(*inventory.State,
 func (v *dropletViews) messageOf(next, before madeDroplet) *pb.Droplet {
 	health := v.reports.Health(next.droplet)
 	if former := before.message; former != nil && lists.IsSame(health, former.Health) &&
-		(madeDroplet{former, next.droplet, next.isOutdated, next.applied}) == before {
+		(madeDroplet{former, next.droplet, next.isOutdated, next.isOpen, next.applied}) == before {
 		return former
 	}
 	m := v.reports.Droplet(next.droplet)
 	m.Outdated = next.isOutdated
+	m.Open = next.isOpen
 	if proto.Equal(before.message, m) {
 		return before.message
 	}

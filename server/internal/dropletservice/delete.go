@@ -133,7 +133,7 @@ func (s *Service) decideDelete(ctx context.Context, st *inventory.State, refs []
 		taken[p.Name] = append(taken[p.Name], drop.Name)
 	}
 	if len(protected) > 0 {
-		return d, dropletsProtected(protected)
+		return d, dropletsProtected(st, protected)
 	}
 	var described []string
 	for name, hostnames := range lists.ByKey(taken) {

@@ -95,6 +95,7 @@ func (s *Service) GetDroplet(ctx context.Context, req *pb.GetDropletRequest) (*p
 	}
 	m := api.ReportsOf(st, nil).Droplet(d)
 	m.Outdated = s.Views.IsOutdated(st, d)
+	m.Open = st.IsOpen(d)
 	return m, nil
 }
 
@@ -174,6 +175,7 @@ func (s *Service) ImportDroplets(ctx context.Context, req *pb.ImportDropletsRequ
 		} else {
 			add := func(to []int64) []int64 { return slices.Sorted(slices.Values(append(slices.Clone(to), adding...))) }
 			next.Import = add(p.Import)
+			next.OpenDroplets = slices.Compact(add(p.OpenDroplets))
 			if next.UnboundedSize != nil { // imported droplets outlast the override
 				next.UnboundedSize = new(p.SizeWithoutBounds() + len(adding))
 			}

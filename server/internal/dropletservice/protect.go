@@ -27,6 +27,9 @@ func (s *Service) SetDropletProtection(ctx context.Context, req *pb.SetDropletPr
 	if req.GetProtected() {
 		verb = "protect"
 	}
+	if req.GetClose() {
+		verb = "close and " + verb
+	}
 	m := txn.For(req, verb+" "+strings.Join(req.GetNames(), " "))
 	out, err := txn.Run(ctx, s.Store, m, func(st *inventory.State) (txn.Decision[*pb.SetDropletProtectionResponse], error) {
 		return s.decideProtection(ctx, st, refs, req)
@@ -71,23 +74,60 @@ func (s *Service) decideProtection(ctx context.Context, st *inventory.State, ref
 			changed = append(changed, drop.Name)
 			after.Set(drop.Name, &next)
 		}
-		d.Result.Droplets = append(d.Result.Droplets, reports.Droplet(&next))
+		m := reports.Droplet(&next)
+		m.Open = st.IsOpen(drop) && !req.GetClose()
+		d.Result.Droplets = append(d.Result.Droplets, m)
 	}
 	if len(leaving) > 0 {
 		return d, dropletsLeaving(leaving)
 	}
+	var closed []string
+	if req.GetClose() {
+		closed = s.closeDroplets(st, &d.Txn, touched, droplets)
+	}
 	if req.GetValidateOnly() {
 		d.Result.Forecast = s.Forecaster.Combined(st, &d.Txn, touched...)
 	}
-	kind, what := condition.DropletsUnprotected, "deletion protection removed"
-	if req.GetProtected() {
-		kind, what = condition.DropletsProtected, "protected from deletion"
-	}
-	d.Event = &inventory.Event{Type: kind, Message: strings.Join(changed, ", ") + ": " + what + ", by request"}
+	d.Event = protectionEvent(req.GetProtected(), changed, closed)
 	if len(pools) == 1 {
 		d.Event.Pool = droplets[0].Pool
 	}
 	return d, nil
+}
+
+// closeDroplets adds the writes that close some droplets of pools, and returns the names of those that were open.
+func (s *Service) closeDroplets(st *inventory.State, tx *inventory.Txn, pools []*inventory.Pool, droplets []*inventory.Droplet) []string {
+	var names []string
+	var ids []int64
+	for _, d := range droplets {
+		if st.IsOpen(d) {
+			names = append(names, d.Name)
+			ids = append(ids, d.ID)
+		}
+	}
+	for _, p := range pools {
+		if next := p.WithoutOpen(ids...); len(next.OpenDroplets) < len(p.OpenDroplets) {
+			_, op := inventory.Put(s.Store.Keys, next) // the pool is guarded already
+			tx.Ops = append(tx.Ops, op)
+		}
+	}
+	return names
+}
+
+func protectionEvent(isProtected bool, changed, closed []string) *inventory.Event {
+	kind, what := condition.DropletsUnprotected, "deletion protection removed"
+	if isProtected {
+		kind, what = condition.DropletsProtected, "protected from deletion"
+	}
+	var parts []string
+	if len(closed) > 0 {
+		kind = condition.DropletsClosed
+		parts = append(parts, strings.Join(closed, ", ")+": closed to the old load balancer")
+	}
+	if len(changed) > 0 {
+		parts = append(parts, strings.Join(changed, ", ")+": "+what)
+	}
+	return &inventory.Event{Type: kind, Message: strings.Join(parts, "; ") + ", by request"}
 }
 
 // findAll returns the distinct droplets, or an error that names all missing ones.
@@ -112,11 +152,19 @@ func findAll(st *inventory.State, refs []api.DropletRef) ([]*inventory.Droplet, 
 	return found, nil
 }
 
-func dropletsProtected(names []string) error {
-	return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonDropletProtected, Subject: strings.Join(names, " "),
+func dropletsProtected(st *inventory.State, names []string) error {
+	err := &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonDropletProtected, Subject: strings.Join(names, " "),
 		Message: "protected from deletion: " + phrase.List(names), Claim: api.NothingChanged,
 		Advice:   fmt.Sprintf("remove the protection first (doproxy droplet unprotect %s)", strings.Join(names, " ")),
 		Metadata: map[string]string{"droplets": strings.Join(names, " ")}}
+	for _, name := range names {
+		if d := st.Droplets.Get(name); st.IsOpen(d) {
+			err.Message += "; " + inventory.StrandsText
+			err.Advice = "once no client uses the old load balancer, run " + inventory.CloseCommand(d.Pool)
+			break
+		}
+	}
+	return err
 }
 
 func dropletsLeaving(names []string) error {

@@ -116,6 +116,9 @@ func (s *Service) sizeBlocked(st *inventory.State, p *inventory.Pool) error {
 	droplets := st.PoolDroplets(p.Name)
 	isKept := !slices.ContainsFunc(droplets, func(d *inventory.Droplet) bool { return !d.Protected })
 	if len(droplets) > p.Desired && isKept {
+		if len(st.OpenDroplets(p)) > 0 {
+			return api.SurplusOpen(p.Name, p.Desired, len(droplets))
+		}
 		return api.SurplusProtected(api.PoolName(p.Name), int32(p.Desired), int32(len(droplets)))
 	}
 

@@ -2,6 +2,7 @@ package poolservice
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"google.golang.org/grpc/codes"
@@ -39,6 +40,9 @@ func poolNotEmpty(p *inventory.Pool, droplets []*inventory.Droplet) error {
 	}
 	if len(protected) > 0 {
 		message += "; some are protected from deletion: doproxy droplet unprotect " + strings.Join(protected, " ")
+	}
+	if slices.ContainsFunc(droplets, func(d *inventory.Droplet) bool { return slices.Contains(p.OpenDroplets, d.ID) }) {
+		message += "; " + inventory.StrandsText
 	}
 	return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonPoolNotEmpty, Message: message, Subject: api.PoolName(p.Name),
 		Metadata: map[string]string{"pool": p.Name, "droplets": fmt.Sprint(len(droplets)), "desired": fmt.Sprint(p.Desired)}}

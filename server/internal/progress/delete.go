@@ -82,6 +82,7 @@ func (f *DeleteFollower) Progress(st *inventory.State) *pb.Progress {
 			continue
 		}
 		f.known[was.Name] = reports.Droplet(d)
+		f.known[was.Name].Open = st.IsOpen(d)
 		m.Droplets = append(m.Droplets, f.known[was.Name])
 		if d.Phase.Leaving() {
 			m.Draining++
