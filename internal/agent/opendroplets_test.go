@@ -9,7 +9,6 @@ import (
 
 	"github.com/doproxy/doproxy/cloud/digitalocean"
 	"github.com/doproxy/doproxy/cloud/dosim"
-	"github.com/doproxy/doproxy/inventory/inventorytest"
 	"github.com/doproxy/doproxy/test/agenttest"
 )
 
@@ -85,7 +84,7 @@ func TestNothingDeletesOpenDroplets(t *testing.T) {
 	runImporting(t, func(c importing) {
 		const strands = "strands the old load balancer"
 		c.expect("droplet delete old-0", strands, "droplet close --pool web")
-		c.expect("pool delete web --yes", strands)
+		c.expect("pool delete web --delete-droplets --yes", strands)
 		c.expect("scale web=0 --dry-run", strands)
 		c.expect("scale web=0", strands, "droplet close --pool web")
 		if err := c.Cloud.SetBehaviour(c.Context(), dosim.Selector{}, dosim.Behaviour{NoApp: true}); err != nil {
@@ -101,12 +100,8 @@ func TestNothingDeletesOpenDroplets(t *testing.T) {
 func TestOpenDropletsSurviveRebuild(t *testing.T) {
 	runImporting(t, func(c importing) {
 		backup := writeFile(t, c.Doproxy("backup", "--secrets"))
-		uid := c.State().Meta.UID
-		c.Nodes[0].Stop()
-		c.Store.Restore(inventorytest.NewMemory().Snapshot())
-		c.Nodes[0].Start()
-		time.Sleep(time.Second)
-		c.Doproxy("rebuild", "--from-cloud", "--uid", uid, "--yes")
+		rig := secretRig{Cluster: c.Cluster, t: t}
+		rig.rebuild(rig.loseEverything())
 		c.expect("restore --yes -f " + backup)
 		c.wantOpen(true)
 		c.expect("droplet delete old-0", "protected from deletion")

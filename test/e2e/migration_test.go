@@ -26,8 +26,8 @@ const migratingPage = "docs/migrating.md"
 
 var (
 	scriptFile      = runBlock(migratingPage, "From DOProxy", 0)
-	migrationSteps  = runBlock(migratingPage, "Steps", 0)
-	scriptCommands  = runBlock(migratingPage, "Steps", 1)
+	migrationSteps  = runBlock(migratingPage, "Take over in place", 0)
+	scriptCommands  = runBlock(migratingPage, "Take over in place", 1)
 	migrationToken  = runBlock(migratingPage, "Add a load balancer", 0)
 	migrationJoin   = runBlock(migratingPage, "Add a load balancer", 1)
 	migrationReturn = runBlock(migratingPage, "Return to the script", 0)
@@ -80,7 +80,12 @@ type scriptSite struct {
 
 func startScriptSite(t *testing.T) *scriptSite {
 	t.Helper()
-	s := &scriptSite{packaged: &packaged{T: t, cloud: startHub(t).StartCloud(dosim.Options{DropletPort: 80})}}
+	return newScriptSite(t, startHub(t).StartCloud(dosim.Options{DropletPort: 80}))
+}
+
+func newScriptSite(t *testing.T, cloud *machinetest.Cloud) *scriptSite {
+	t.Helper()
+	s := &scriptSite{packaged: &packaged{T: t, cloud: cloud}}
 	key, _, err := s.cloud.API.Keys.Create(t.Context(), &godo.KeyCreateRequest{
 		Name: "admin", PublicKey: "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAABAgMEBQYHCAkKCwwNDg8QERITFBUWFxgZGhscHR4f",
 	})
@@ -208,6 +213,10 @@ type failedRequest struct {
 
 // watch sends requests to a machine until stop is called, or the test ends.
 func (s *scriptSite) watch(m *machinetest.Machine) (stop func() []failedRequest) {
+	return s.watchAddress(m.Addresses[0].String())
+}
+
+func (s *scriptSite) watchAddress(address string) (stop func() []failedRequest) {
 	ctx, cancel := context.WithCancel(s.Context())
 	var clients sync.WaitGroup
 	failures := make([][]failedRequest, 2)
@@ -215,7 +224,7 @@ func (s *scriptSite) watch(m *machinetest.Machine) (stop func() []failedRequest)
 		clients.Go(func() {
 			for ; ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
 				begin := time.Now()
-				if err := s.ask(m.Addresses[0].String()); err != nil {
+				if err := s.ask(address); err != nil {
 					failures[i] = append(failures[i], failedRequest{begin, time.Now(), err})
 				}
 			}

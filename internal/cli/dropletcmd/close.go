@@ -34,7 +34,7 @@ like other droplets. Surplus droplets are removed immediately.`,
 }
 
 func closeDroplets(s *session.Session, pool string, req *doproxyv1.SetDropletProtectionRequest) error {
-	list, err := s.Droplets(pool)
+	list, err := s.Droplets(output.PoolName(pool))
 	if err != nil {
 		return err
 	}

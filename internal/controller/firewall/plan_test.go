@@ -42,6 +42,20 @@ func inSync() *input {
 	return in
 }
 
+func TestOpenDropletGetsNoFirstFirewall(t *testing.T) {
+	in := inSync()
+	in.droplets = append(in.droplets, droplet(3, "old-0", "web", "own"))
+	in.pools[0].open = []int64{3}
+	if got := plan(in).changes; len(got) > 0 {
+		t.Errorf("without a firewall: got %v, want no change", got)
+	}
+
+	in.firewalls = append(in.firewalls, digitalocean.Firewall{ID: "3", Name: "own", Tag: "own", Rules: []Rule{portRule(80, nil, "old-lb")}})
+	if got := plan(in).changes; len(got) != 1 || got[0].action != tagDroplets {
+		t.Errorf("behind its owner's firewall: got %v, want the pool's too, which admits the load balancers", got)
+	}
+}
+
 func TestPlan(t *testing.T) {
 	add := func(in *input, firewall int, r Rule) {
 		in.firewalls[firewall].Rules = append(in.firewalls[firewall].Rules, r)
