@@ -442,6 +442,7 @@ func TestWatchShowsEachEventOnce(t *testing.T) {
 func TestImport(t *testing.T) {
 	b := newBench(t)
 	const untagged = "db-1, image debian-12-x64, created 2026-02-01 10:00 UTC, does not have the tag doproxy-pool:web\n"
+	const staysOpen = "doproxy: imported droplets stay open to their old load balancer until `doproxy droplet close --pool web`\n"
 	const question = "web: importing 1 droplet\n42: " + untagged + "Import this droplet into web anyway? [y/N] "
 	const refused = "doproxy: import: 42 was not imported into web: " + untagged + "  fix: check the droplets at DigitalOcean, then add --yes or give them the pool's tag\n"
 	for _, c := range []struct {
@@ -450,8 +451,8 @@ func TestImport(t *testing.T) {
 		exit       int
 		out, errs  string
 	}{
-		{"11\n4202645", "--pool pools/web --no-wait", "", 0, "Requested: import 11 into web.\n1 in the inventory already.\n", ""},
-		{"11", "--pool pools/web --dry-run", "", 0, "11 would be imported into web.\n", ""},
+		{"11\n4202645", "--pool pools/web --no-wait", "", 0, "Requested: import 11 into web.\n1 in the inventory already.\n", staysOpen},
+		{"11", "--pool pools/web --dry-run", "", 0, "11 would be imported into web.\n", staysOpen},
 		{"4202645", "", "", 0, "1 in the inventory already.\n", ""},
 		{"11\n404", "", "", ExitNotFound, "Success: 11 imported and added to backend.\n",
 			"web: importing 2 droplets\ndoproxy: import: 404 was not imported into web: DigitalOcean knows no such droplet\n"},

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/doproxy/doproxy/cloud/dosim"
 	"github.com/doproxy/doproxy/cloud/dosim/machine/machinetest"
 	"github.com/doproxy/doproxy/internal/cli"
 )
@@ -23,7 +24,8 @@ var (
 //test:tier release
 //test:part etcd
 func TestMigrationByLaunch(t *testing.T) {
-	user := &etcdSite{launchedSite: launchedSite{laptop: newLaptop(t)}}
+	withoutLag := func(o *dosim.Options) { o.GetLag = 0 } // the script's droplets are read as soon as they are created
+	user := &etcdSite{launchedSite: launchedSite{laptop: newLaptopWith(t, withoutLag)}}
 	s := newScriptSite(t, user.cloud)
 	old := s.boot("old-lb")[0]
 	s.serveByScript(old, "auto-nginx-0")

@@ -70,7 +70,7 @@ func importDroplets(s *session.Session, opts importOptions) error {
 			return err
 		}
 	}
-	if len(f.imported) > 0 || brief && len(res.GetImporting()) > 0 {
+	if brief && len(res.GetImporting()) > 0 || f.hasOpenDroplets() {
 		explainOpen(s, pool, opts.Unprotected)
 	}
 	out := map[string]any{"dry_run": opts.DryRun, "requested": output.ProtoJSON(res), "imported": f.imported, "refused": f.refused}
@@ -80,8 +80,17 @@ func importDroplets(s *session.Session, opts importOptions) error {
 	return f.failure()
 }
 
+// hasOpenDroplets reports whether the cluster has left an imported droplet open. An older version does not.
+func (f *importer) hasOpenDroplets() bool {
+	if len(f.imported) == 0 {
+		return false
+	}
+	list, _ := f.Droplets(output.PoolName(f.pool)) // it only decides on a hint
+	return slices.ContainsFunc(list.GetDroplets(), (*doproxyv1.Droplet).GetOpen)
+}
+
 func explainOpen(s *session.Session, pool string, isUnprotected bool) {
-	s.Print(fmt.Sprintf("Imported droplets stay open to their old load balancer until `%s`.\n", inventory.CloseCommand(pool)))
+	s.Noticef("imported droplets stay open to their old load balancer until `%s`", inventory.CloseCommand(pool))
 	if isUnprotected {
 		s.Warnf("--no-protect lets the pool delete them: %s", inventory.StrandsText)
 	}
