@@ -135,7 +135,7 @@ func (s *Shared) YAML(sshKeys []string, reservedIPs ...netip.Addr) ([]byte, erro
 			settings.Defaults = settings.Defaults.Or(&inventory.Defaults{SSHKeys: sshKeys})
 		}
 	}
-	cluster, err := FormatDocument(s.Pools, settings, "")
+	cluster, err := FormatDocument(s.poolsWithSizes(), settings, "")
 	if err != nil {
 		return nil, err
 	}
@@ -151,6 +151,18 @@ func (s *Shared) YAML(sshKeys []string, reservedIPs ...netip.Addr) ([]byte, erro
 		}
 	}
 	return out, nil
+}
+
+// poolsWithSizes writes out the size of each pool that is meant to start empty. The formatted file has neither a min of 0 nor the script's
+// keys, so the first node would reject such a pool.
+func (s *Shared) poolsWithSizes() []Pool {
+	pools := slices.Clone(s.Pools)
+	for i := range pools {
+		if p := &pools[i]; p.Desired == 0 && s.Sources.AllowsEmpty(p.Name) {
+			p.DesiredSet = true
+		}
+	}
+	return pools
 }
 
 // Ports returns the TCP ports at which clients come, sorted: those of haproxy.bind and haproxy.bind_tls, and of pools that have their own.

@@ -14,7 +14,7 @@ func closeCommand(c *session.CLI) *cobra.Command {
 	var pool string
 	req := &doproxyv1.SetDropletProtectionRequest{Close: true}
 	cmd := &cobra.Command{
-		Use:   "close",
+		Use:   "close [POOL]",
 		Short: "Close imported droplets to their old load balancer",
 		Long: `Close imported droplets, once no client uses their old load balancer. If
 firewalls are managed, the pool's firewall then applies to them: only this
@@ -23,10 +23,9 @@ others. This cannot be undone.
 
 They also lose their deletion protection, so healing and scale-in treat them
 like other droplets. Surplus droplets are removed immediately.`,
-		Example: "  doproxy droplet close --dry-run\n  doproxy droplet close --pool web",
-		Args:    cobra.NoArgs,
+		Example: "  doproxy droplet close --dry-run\n  doproxy droplet close web",
 	}
-	cmd.Flags().StringVar(&pool, "pool", "", "only close the droplets of this pool")
+	cmd.Flags().StringVar(&pool, "pool", "", "")
 	cmd.Flags().BoolVar(&req.Protected, "protect", false, "keep the droplets protected from deletion")
 	command.DryRunFlag(cmd, &req.ValidateOnly, "show the effect")
 	cmd.RunE = c.Run(func(s *session.Session, _ []string) error { return closeDroplets(s, pool, req) })

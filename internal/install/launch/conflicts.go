@@ -41,7 +41,7 @@ func (pl *planner) checkRisks(pools []*inventory.Pool) error {
 
 	var risks []conflict.Conflict
 	for i, p := range pools {
-		hasSize := pl.shared.Pools[i].DesiredSet || sources.AllowsEmpty(p.Name) || len(pl.imports) > 0
+		hasSize := pl.shared.Pools[i].DesiredSet || sources.AllowsEmpty(p.Name)
 		asked := conflict.Request{Pool: p, HasSize: hasSize, HasMode: sources.HasMode(p.Name)}
 		if c := pl.shared.Pools[i].Template.Container; c != nil {
 			asked.SQLiteSecrets = conflict.SQLiteAmong(c.Secrets)

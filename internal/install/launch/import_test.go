@@ -15,6 +15,7 @@ import (
 
 	"github.com/doproxy/doproxy/cloud/dosim"
 	"github.com/doproxy/doproxy/internal/cli"
+	"github.com/doproxy/doproxy/internal/config"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -102,6 +103,23 @@ func TestLaunchBuysNothingForInventoryThatItCannotImport(t *testing.T) {
 	refuses(cli.ExitRefused, "nyc3", "", "several VPCs")
 	w.create("app-2", "doproxy:01OTHER")
 	refuses(cli.ExitRefused, "nyc3", "", "the tag of another cluster")
+}
+
+// TestFirstNodeAcceptsEmptyPool applies the file that launch sends to the first node, as `doproxy setup` does.
+func TestFirstNodeAcceptsEmptyPool(t *testing.T) {
+	const template = "region: nyc3, size: s-1vcpu-1gb, image: debian-13-x64"
+	for _, text := range []string{"droplet_options: {hostname_prefix: app, " + template + "}", "pools: [{name: web, min: 0, template: {" + template + "}}]"} {
+		runFirstLaunch(t, "limits: {droplets: 9}", dosim.Behaviour{}, func(l *firstLaunch) {
+			l.Doproxy("pool", "delete", "web", "--yes")
+			l.edit(l.text, text)
+			shared, err := config.LoadShared(l.in.file)
+			l.check(err)
+			sent, err := shared.YAML(nil)
+			l.check(err)
+			l.edit(l.text, string(sent))
+			l.Doproxy("apply", "--yes", "--no-wait", "-f", l.in.file)
+		})
+	}
 }
 
 // TestResumedImportReopensNothing repeats the request of an unfinished launch against a real agent.
