@@ -108,7 +108,10 @@ func TestLaunchBuysNothingForInventoryThatItCannotImport(t *testing.T) {
 // TestFirstNodeAcceptsEmptyPool applies the file that launch sends to the first node, as `doproxy setup` does.
 func TestFirstNodeAcceptsEmptyPool(t *testing.T) {
 	const template = "region: nyc3, size: s-1vcpu-1gb, image: debian-13-x64"
-	for _, text := range []string{"droplet_options: {hostname_prefix: app, " + template + "}", "pools: [{name: web, min: 0, template: {" + template + "}}]"} {
+	for _, text := range []string{
+		"droplet_options: {hostname_prefix: app, " + template + "}",
+		"pools: [{name: web, min: 0, template: {" + template + "}}]",
+	} {
 		runFirstLaunch(t, "limits: {droplets: 9}", dosim.Behaviour{}, func(l *firstLaunch) {
 			l.Doproxy("pool", "delete", "web", "--yes")
 			l.edit(l.text, text)
