@@ -29,6 +29,8 @@ type Shared struct {
 	Warnings []string
 
 	hasSettings bool
+	path        string
+	script      File // only the keys of the script of 2015 that an import needs
 	rest        File // without pools and settings
 	script      *ScriptHAProxy
 	scriptErr   error
@@ -64,7 +66,8 @@ func LoadShared(path string) (*Shared, error) {
 	if err := p.err(); err != nil {
 		return nil, err
 	}
-	s := &Shared{DigitalOcean: f.DigitalOcean, Store: f.Store}
+	s := &Shared{DigitalOcean: f.DigitalOcean, Store: f.Store, path: path}
+	s.script = File{InventoryFile: f.InventoryFile, DropletOptions: f.DropletOptions}
 	if slices.ContainsFunc(clusterKeys, p.has) {
 		s.Sources = Sources{}
 		d, err := parseWithSources(path, data, workstation(), s.Sources)
@@ -138,7 +141,7 @@ func (s *Shared) YAML(sshKeys []string, reservedIPs ...netip.Addr) ([]byte, erro
 			settings.Defaults = settings.Defaults.Or(&inventory.Defaults{SSHKeys: sshKeys})
 		}
 	}
-	cluster, err := FormatDocument(s.Pools, settings, "")
+	cluster, err := FormatDocument(s.poolsWithSizes(), settings, "")
 	if err != nil {
 		return nil, err
 	}
@@ -154,6 +157,18 @@ func (s *Shared) YAML(sshKeys []string, reservedIPs ...netip.Addr) ([]byte, erro
 		}
 	}
 	return out, nil
+}
+
+// poolsWithSizes writes out the size of each pool that is meant to start empty. The formatted file has neither a min of 0 nor the script's
+// keys, so the first node would reject such a pool.
+func (s *Shared) poolsWithSizes() []Pool {
+	pools := slices.Clone(s.Pools)
+	for i := range pools {
+		if p := &pools[i]; p.Desired == 0 && s.Sources.AllowsEmpty(p.Name) {
+			p.DesiredSet = true
+		}
+	}
+	return pools
 }
 
 // Ports returns the TCP ports at which clients come, sorted: those of haproxy.bind and haproxy.bind_tls, and of pools that have their own.
