@@ -47,12 +47,12 @@ func (s *ScriptImport) Keys(inventoryFile, userDataFile string) ([]byte, error) 
 }
 
 // InventoryFile returns the value of inventory_file.
-func (s *Shared) InventoryFile() string { return s.script.InventoryFile }
+func (s *Shared) InventoryFile() string { return s.legacy.InventoryFile }
 
 // HasScriptPool reports whether the script's keys define the file's only pool, OldPool.
-func (s *Shared) HasScriptPool() bool { return s.script.DropletOptions != DropletOptionsFile{} }
+func (s *Shared) HasScriptPool() bool { return s.legacy.DropletOptions != DropletOptionsFile{} }
 
 // ReadScriptImport reads the file's inventory. See the function ReadScriptImport.
 func (s *Shared) ReadScriptImport() (*ScriptImport, error) {
-	return ReadScriptImport(s.path, &s.script)
+	return ReadScriptImport(s.path, &s.legacy)
 }

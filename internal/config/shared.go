@@ -30,7 +30,7 @@ type Shared struct {
 
 	hasSettings bool
 	path        string
-	script      File // only the keys of the script of 2015 that an import needs
+	legacy      File // only the keys of the script of 2015 that an import needs
 	rest        File // without pools and settings
 	script      *ScriptHAProxy
 	scriptErr   error
@@ -67,7 +67,7 @@ func LoadShared(path string) (*Shared, error) {
 		return nil, err
 	}
 	s := &Shared{DigitalOcean: f.DigitalOcean, Store: f.Store, path: path}
-	s.script = File{InventoryFile: f.InventoryFile, DropletOptions: f.DropletOptions}
+	s.legacy = File{InventoryFile: f.InventoryFile, DropletOptions: f.DropletOptions}
 	if slices.ContainsFunc(clusterKeys, p.has) {
 		s.Sources = Sources{}
 		d, err := parseWithSources(path, data, workstation(), s.Sources)
