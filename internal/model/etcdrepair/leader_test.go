@@ -231,21 +231,28 @@ func TestLeaderReplacesOrNamesItsObstacle(t *testing.T) {
 			if got := q.PlanAddition(Machine{Name: successor, PeerURL: "successor"}, []string{"lb-1"}).Obstacle; got != c.want {
 				t.Fatalf("got the obstacle %q, want %q", got, c.want)
 			}
-			if c.want != "" {
-				return
-			}
-
-			if err := w.lead(replacement{old: "lb-1"}); err != nil {
-				t.Fatal(err)
-			}
-			var got, want []string
-			for i, m := range w.voter().data.members {
-				got = append(got, m.Name)
-				want = append(want, w.droplets[i+1].name)
-			}
-			if diff := cmp.Diff(want, got); diff != "" || len(got) != len(c.cluster) {
-				t.Errorf("got the members %v, want %d (-want +got):\n%s", got, len(c.cluster), diff)
+			if c.want == "" {
+				w.checkReplacesFirst(t)
 			}
 		})
+	}
+}
+
+// checkReplacesFirst has the leader replace the first machine, whose successor must then be the last member.
+func (w *world) checkReplacesFirst(t *testing.T) {
+	t.Helper()
+	if err := w.lead(replacement{old: "lb-1"}); err != nil {
+		t.Fatal(err)
+	}
+
+	var got, want []string
+	for _, m := range w.voter().data.members {
+		got = append(got, m.Name)
+	}
+	for _, d := range w.droplets[1:] {
+		want = append(want, d.name)
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("the members (-want +got):\n%s", diff)
 	}
 }
