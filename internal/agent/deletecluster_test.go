@@ -26,7 +26,7 @@ func TestOnlyTheLastNodeDeletesTheClustersKeys(t *testing.T) {
 		"another still runs": {[]inventory.Op{member("lb-2", left), {Key: keys.Node("lb-2")}}, []string{"lb-2"}},
 		"unreadable":         {[]inventory.Op{{Key: keys.Member("lb-2"), Value: []byte("?")}}, []string{"lb-2"}},
 	} {
-		ops := append(test.records, member("lb-1", time.Time{}), inventory.Op{Key: keys.Meta()}, inventory.Op{Key: neighbour.Meta()})
+		ops := append(slices.Clone(test.records), member("lb-1", time.Time{}), inventory.Op{Key: keys.Meta()}, inventory.Op{Key: neighbour.Meta()})
 		for i := range 2 * inventory.MaxOps {
 			ops = append(ops, inventory.Op{Key: keys.Event(strconv.Itoa(i))})
 		}

@@ -33,7 +33,9 @@ func TestMigrationByLaunch(t *testing.T) {
 	for _, name := range []string{"doproxy.yml", "inventory", "user-data.yml", "haproxy.cfg"} {
 		user.write(name, old.Run("cat", scriptDirectory+"/"+name)+"\n")
 	}
-	reachBackend := func() error { return old.Command(t.Context(), "curl", "-fsS", "--max-time", "5", "http://"+backend+"/").Run() }
+	reachBackend := func() error {
+		return old.Command(t.Context(), "curl", "-fsS", "--max-time", "5", "http://"+backend+"/").Run()
+	}
 	stopOld := s.watch(old)
 
 	said := user.confirmed(user.guide(migrationLaunch))

@@ -2,6 +2,7 @@ package setup
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -158,7 +159,7 @@ func TestAdviceForReqaddStartsHAProxy(t *testing.T) {
 
 	for _, keyword := range []string{"reqadd", "http-request add-header"} {
 		writeFile(t, file, scriptConfig(keyword+` X-Forwarded-Proto:\ http`))
-		f, isFailure := checkRestart(t.Context(), file).(*cli.Failure)
+		f, isFailure := errors.AsType[*cli.Failure](checkRestart(t.Context(), file))
 		if !isFailure || !strings.Contains(f.Fix[0], "`"+line+"`") {
 			t.Errorf("%s: got %+v, want a fix with %q", keyword, f, line)
 		}

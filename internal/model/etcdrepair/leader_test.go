@@ -174,7 +174,9 @@ func checkReplacement(cluster []situation, r replacement) error {
 // leaderClusters returns the clusters with a quorum in which up to two load balancers are in any state, and up to three more work.
 func leaderClusters() (all [][]situation) {
 	// To the leader, a machine without SSH is like a running one, and the members of powered-off machines are alike.
-	isRedundant := func(s situation) bool { return s.power == noSSH || s.power == off && s.history != intact && s.history != removed }
+	isRedundant := func(s situation) bool {
+		return s.power == noSSH || s.power == off && s.history != intact && s.history != removed
+	}
 	for _, cluster := range slices.Concat(allClusters(1), allClusters(2)) {
 		if !slices.IsSortedFunc(cluster, compareSituations) || !isPossible(cluster) || slices.ContainsFunc(cluster, isRedundant) {
 			continue
