@@ -70,8 +70,9 @@ func TestImportedDropletsStayOpenUntilClosed(t *testing.T) {
 	runImporting(t, func(c importing) {
 		c.wantOpen(true)
 		c.expect("droplet close --dry-run", "would be closed")
-		c.expect("droplet unprotect old-0", "strands the old load balancer")
-		c.expect("droplet delete --dry-run old-0", "strands the old load balancer")
+		c.expect("droplet unprotect old-0", "strands the old load balancer", "droplet unprotect --close old-0")
+		c.expect("droplet unprotect --close --dry-run old-0", "would be closed, and could be deleted")
+		c.expect("droplet delete --dry-run old-0", "protected from deletion", "strands the old load balancer")
 		c.wantOpen(true)
 
 		c.expect("droplet close --pool web --protect", "closed, and protected from deletion")

@@ -45,6 +45,9 @@ func protectionCommand(c *session.CLI, verb string, protected bool) *cobra.Comma
 		},
 		ValidArgsFunction: command.CompleteDroplets(c),
 	}
+	if !protected {
+		cmd.Flags().BoolVar(&req.Close, "close", false, "also close them to their old load balancer")
+	}
 	command.DryRunFlag(cmd, &req.ValidateOnly, "show the effect")
 	cmd.RunE = c.Run(func(s *session.Session, args []string) error {
 		which, err := selectDroplets(s, args)
@@ -61,9 +64,6 @@ func setProtection(s *session.Session, req *doproxyv1.SetDropletProtectionReques
 	res, err := s.SetDropletProtection(s.Ctx, req)
 	if err != nil {
 		return err
-	}
-	if !req.GetProtected() {
-		warnOfStranding(s, res.GetDroplets())
 	}
 	text := view.Each(res.GetDroplets(), func(d *doproxyv1.Droplet) string {
 		is := output.If(req.GetValidateOnly(), "could be deleted", "may be deleted")

@@ -197,6 +197,9 @@ func (p *planner) rollOut(c census) {
 		case p.isDrained(m):
 			p.block(m.Name+" is drained", "run `doproxy node undrain "+m.Name+"`")
 			return
+		case why != "" && p.seen.obstacle.Why != "":
+			p.block(p.seen.obstacle.Why, p.seen.obstacle.Fix)
+			return
 		case why != "":
 			p.pollWithin(reportGrace)
 			p.report(condition.LoadBalancerChanging, "", fmt.Sprintf("changes to the load balancers are waiting for %s: %s", m.Name, why), "")

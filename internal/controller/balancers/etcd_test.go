@@ -27,6 +27,17 @@ func TestObstacleOfTheStoreBuysNothing(t *testing.T) {
 	})
 }
 
+func TestPlannedChangeNamesTheObstacleOfTheStore(t *testing.T) {
+	run(t, func(w *world) {
+		w.edit(func() {
+			w.obstacle = Obstacle{Why: "etcd does not respond on shop-lb-1"}
+			w.nodes["shop-lb-1"].isMemberDown = true
+		})
+		w.resize()
+		w.awaitCondition("cannot add or remove load balancers: etcd does not respond on shop-lb-1")
+	})
+}
+
 func TestSuccessorIsToldWhomItReplaces(t *testing.T) {
 	run(t, func(w *world) {
 		w.destroy("shop-lb-2")

@@ -69,6 +69,7 @@ type fakeNode struct {
 	joined                                           time.Time
 	sessions                                         int
 	isDown, isListening, isExpelled, hasBootstrapKey bool
+	isMemberDown                                     bool // only its etcd member
 }
 
 func (n *fakeNode) isVoter() bool { return !n.isExpelled && time.Since(n.joined) >= 10*time.Second }
@@ -300,7 +301,7 @@ func (w *world) Members(context.Context) (all inventory.Membership, err error) {
 		err = w.membersErr
 		for name, n := range w.nodes {
 			if !n.isExpelled {
-				all.Members = append(all.Members, inventory.StoreMember{Node: name, Healthy: !n.isDown, Voter: n.isVoter()})
+				all.Members = append(all.Members, inventory.StoreMember{Node: name, Healthy: !n.isDown && !n.isMemberDown, Voter: n.isVoter()})
 			}
 		}
 	})

@@ -137,6 +137,9 @@ func (pl *planner) warnOfCreateOnlyFlags(q *request, p *plan) {
 			fix = "To replace them, one at a time: drain it, delete its droplet, and run launch again. " +
 				"See `doproxy help docs/etcd.md#replace-a-load-balancer`"
 		}
+		if len(p.keep) == 1 { // its droplet has the only copy of the store
+			fix = "To replace it, add two more first, with --nodes 3"
+		}
 		if flag == "--vpc" {
 			fix = "Load balancers in different VPCs reach each other only if the VPCs are peered"
 		}

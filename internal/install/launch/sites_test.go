@@ -15,7 +15,7 @@ func TestLaunchEndsWithURLAndDNSRecord(t *testing.T) {
 	w := newWorld(t, dosim.Options{})
 	w.shell.pools = []*pb.Pool{{Name: "pools/jobs", Worker: true},
 		{Name: "pools/web", Backend: &pb.Backend{Hosts: []string{"www.example.com"}, RedirectHosts: []string{"example.com"}}}}
-	w.shell.settings = &pb.Settings{Ingress: &pb.Ingress{Https: &pb.Https{}, ReservedIps: []string{"203.0.113.10"}}, Defaults: &pb.Defaults{SshKeys: []string{"4711"}}}
+	w.shell.settings = &pb.Settings{Ingress: &pb.Ingress{Https: &pb.Https{}}, Defaults: &pb.Defaults{SshKeys: []string{"4711"}}}
 
 	out, _ := w.must(w.file(""), "--region", "nyc3", "--yes")
 	const want = `

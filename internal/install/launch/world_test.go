@@ -20,6 +20,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -367,6 +368,8 @@ func connected(ctx context.Context) (near, far net.Conn, err error) {
 
 // shell has what machines answer.
 type shell struct {
+	reserved []string // the reserved IPs in the founder's doproxy.yml
+
 	// wasLost gives the next cluster another uid until it is rebuilt, which fails with rebuildErr.
 	wasLost, isRebuilt bool
 	rebuildErr         error
@@ -587,6 +590,7 @@ func (s *shell) execute(m *fakeMachine, command string, in []byte) (string, erro
 		}
 		return "", nil
 	case strings.HasPrefix(command, "umask 077 && cat >"):
+		s.noteReservedIP(in)
 		_, err := config.Decode("shared", in)
 		return "", err
 	case strings.Contains(command, "cluster recover --yes"):
@@ -598,6 +602,14 @@ func (s *shell) execute(m *fakeMachine, command string, in []byte) (string, erro
 		return s.setup(m, strings.Fields(command), strings.TrimSpace(string(in)))
 	}
 	return "", fmt.Errorf("sh: %s: not found", command)
+}
+
+var reservedSetting = regexp.MustCompile(`reserved_ips:\s+- "(.+)"`)
+
+func (s *shell) noteReservedIP(config []byte) {
+	if found := reservedSetting.FindSubmatch(config); found != nil {
+		s.reserved = []string{string(found[1])}
+	}
 }
 
 // setup is `doproxy setup`.
@@ -672,6 +684,13 @@ func (f *fakeCluster) GetStatus(context.Context, *doproxyv1.GetStatusRequest) (*
 		}
 	}
 	status := &doproxyv1.GetStatusResponse{Uid: testUID, Settings: f.s.settings, Pause: f.s.pause.Load()}
+	if status.Settings != nil && f.s.reserved != nil {
+		status.Settings = proto.CloneOf(status.Settings)
+		status.Settings.Ingress = cmp.Or(status.Settings.Ingress, &doproxyv1.Ingress{})
+		if len(status.Settings.Ingress.ReservedIps) == 0 {
+			status.Settings.Ingress.ReservedIps = f.s.reserved
+		}
+	}
 	status.DnsRecords = f.s.records
 	status.Conditions = f.s.conditions
 	if f.s.founded > 1 && f.s.wasLost && !f.s.isRebuilt {

@@ -117,9 +117,10 @@ func (s start) markOutdated(r *inventory.Rollout) {
 	}
 }
 
-// mayHaveLostRecords reports whether a pool that should have droplets, and has had some, has no record of any.
+// mayHaveLostRecords reports whether a pool that should have droplets, and has had some, has no record of any. A pool whose
+// creates are held back has a reason to be empty.
 func (s start) mayHaveLostRecords() bool {
-	shouldHaveDroplets := s.current.Desired > 0 && s.hasHadDroplets()
+	shouldHaveDroplets := s.current.Desired > 0 && s.hasHadDroplets() && s.current.Reason == ""
 	return shouldHaveDroplets && len(s.st.PoolDroplets(s.current.Name)) == 0
 }
 

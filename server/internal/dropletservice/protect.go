@@ -47,6 +47,9 @@ func (s *Service) decideProtection(ctx context.Context, st *inventory.State, ref
 	if err != nil {
 		return d, err
 	}
+	if err := checkStranding(st, droplets, req); err != nil {
+		return d, err
+	}
 	d.Result = new(pb.SetDropletProtectionResponse)
 	after, reports := st.Droplets, api.ReportsOf(st, nil)
 	pools := map[string]bool{}
@@ -93,6 +96,19 @@ func (s *Service) decideProtection(ctx context.Context, st *inventory.State, ref
 		d.Event.Pool = droplets[0].Pool
 	}
 	return d, nil
+}
+
+// checkStranding rejects a request that would let healing or scale-in delete a droplet that stays open.
+func checkStranding(st *inventory.State, droplets []*inventory.Droplet, req *pb.SetDropletProtectionRequest) error {
+	i := slices.IndexFunc(droplets, func(d *inventory.Droplet) bool { return d.Protected && st.IsOpen(d) })
+	if i < 0 || req.GetProtected() || req.GetClose() {
+		return nil
+	}
+	d := droplets[i]
+	return &api.Error{Code: codes.FailedPrecondition, Reason: api.ReasonDropletProtected, Claim: api.NothingChanged, Subject: d.Name,
+		Message: d.Name + " is still open, and " + inventory.StrandsText,
+		Metadata: map[string]string{"fix": "once no client uses the old load balancer, run `" + inventory.CloseCommand(d.Pool) +
+			"`; to give up only this droplet, run `doproxy droplet unprotect --close " + d.Name + "`"}}
 }
 
 // closeDroplets adds the writes that close some droplets of pools, and returns the names of those that were open.
