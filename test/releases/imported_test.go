@@ -17,7 +17,7 @@ func TestNewTemplateSaysThatImportedDropletsStay(t *testing.T) {
 		output := s.expect(0, s.applying(pool("v2")), "imported droplets (1) keep their old template", "rollout restart old")
 		s.wantNone(output, "is rolled out")
 
-		s.expect(0, "droplet unprotect other")
+		s.expect(0, "droplet unprotect --close other")
 		s.expect(0, "rollout restart old")
 		s.wantNone(s.expect(0, s.applying(pool("v3")), "is rolled out"), "imported")
 	})
