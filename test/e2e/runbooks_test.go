@@ -121,6 +121,7 @@ var notRunbooks = map[string]string{
 	"Replace a load balancer":       "it needs a launched etcd; see TestLaunchOnEtcd",
 	"Remove a load balancer":        "it needs a launched etcd; see TestLaunchedEtcdGrowsAndShrinks",
 	"Restore the quorum":            "it needs a launched etcd; see TestLaunchedEtcdRecovery",
+	"Turn on automatic replacement": "it needs a launched etcd; see TestLaunchedEtcdGrowsAndShrinks",
 	"DNS round robin":               "it only says what cluster delete removes; see the DNS tests of package launch",
 	"Health":                        "it is no procedure",
 	"Limits":                        "it is no procedure",
