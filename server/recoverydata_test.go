@@ -82,3 +82,44 @@ func TestRecoveryData(t *testing.T) {
 		wantProblem(t, err, codes.InvalidArgument, api.ReasonInvalid)
 	}
 }
+
+func TestBackupWithoutSecretsKeepsDropletsOpen(t *testing.T) {
+	c := newCluster(t, 1)
+	ctx, n := t.Context(), c.nodes[0]
+	c.apply(webPool())
+	imported := droplet(0, inventory.Serving)
+	c.put(imported)
+	setOpen := func(ids ...int64) {
+		c.write(func(txn *inventory.Txn) {
+			st := n.mirror.State()
+			pool, d := *st.Pools.Get(imported.Pool), *st.Droplets.Get(imported.Name)
+			pool.OpenDroplets, d.Protected = ids, len(ids) > 0
+			txn.Add(inventory.Put(keys, &pool))
+			txn.Add(inventory.Put(keys, &d))
+		})
+	}
+	setOpen(imported.ID)
+	req := new(pb.RestoreRecoveryDataRequest)
+	for export := must(n.cluster.Export(ctx, &pb.ExportRequest{RecoveryData: true})); req.Secret == ""; {
+		req.Secret = must(export.Recv()).GetRecoveryData()
+	}
+	if key := c.meta().HashKey; key != "" && strings.Contains(req.Secret, key) {
+		t.Errorf("got %s, want no hash key", req.Secret)
+	}
+
+	setOpen()
+	c.write(func(txn *inventory.Txn) {
+		meta := *n.mirror.State().Meta
+		meta.AwaitsRestore, meta.Rebuilt = true, time.Now().UTC()
+		txn.Add(inventory.Put(keys, &meta))
+	})
+	must(n.cluster.RestoreRecoveryData(ctx, req))
+
+	st := n.mirror.State()
+	if d := st.Droplets.Get(imported.Name); !st.IsOpen(d) || !d.Protected {
+		t.Errorf("got open %t and protected %t, want both", st.IsOpen(d), d.Protected)
+	}
+	if !st.Meta.AwaitsRestore {
+		t.Error("got a cluster that takes no further backup, want one that still takes the credentials of a backup with secrets")
+	}
+}

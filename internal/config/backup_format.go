@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
@@ -31,6 +32,14 @@ func (o *Objects) AddExported(m *pb.ExportResponse) bool {
 		return false
 	}
 	return true
+}
+
+// HasSecrets reports whether the objects are a backup with secrets. One without has recovery data too, while droplets are open.
+func (o *Objects) HasSecrets() bool {
+	var data struct {
+		LacksSecrets bool `json:"lacks_secrets"`
+	}
+	return json.Unmarshal([]byte(o.RecoveryData), &data) == nil && !data.LacksSecrets
 }
 
 // FormatBackup returns a backup file. body is the result of FormatProto for its pools and settings.

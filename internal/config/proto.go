@@ -23,7 +23,7 @@ type Objects struct {
 	Backup *Backup
 	// Certificates are nil unless the file is a backup with secrets of a cluster with HTTPS.
 	Certificates *pb.RestoreSiteCertificatesRequest
-	// RecoveryData is empty unless the file is a backup with secrets.
+	// RecoveryData is empty unless the file is a backup with secrets, or with open droplets.
 	RecoveryData string
 	// Maintenance has the manual maintenance of a backup's pools, by resource name.
 	Maintenance map[string]*pb.ManualMaintenance

@@ -152,7 +152,7 @@ func concludeBackup(s *session.Session, doc *session.Document, file string, opts
 func export(s *session.Session, secrets bool) (doc *session.Document, last *doproxyv1.ExportResponse, err error) {
 	err = s.Try(s.Ctx, client.Retry{Repeat: true, Attempt: 6 * client.AnswerTime}, func(ctx context.Context, _ func()) error {
 		doc = &session.Document{Settings: &doproxyv1.Settings{}}
-		stream, err := s.Export(ctx, &doproxyv1.ExportRequest{Secrets: secrets, SiteCertificates: secrets, RecoveryData: secrets})
+		stream, err := s.Export(ctx, &doproxyv1.ExportRequest{Secrets: secrets, SiteCertificates: secrets, RecoveryData: true})
 		for err == nil {
 			var m *doproxyv1.ExportResponse
 			if m, err = stream.Recv(); err != nil {

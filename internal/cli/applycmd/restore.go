@@ -138,7 +138,7 @@ func (r *fileRestore) restore(previewed applyResult, hasNewSecrets bool) (applyR
 	}
 
 	etags := previewed.etags
-	if r.doc.RecoveryData != "" {
+	if r.doc.HasSecrets() {
 		etags = nil // they depend on the cluster's hash key, which was restored
 	}
 	r.opts.origin.takeOver.deferSettings(r.reqs)

@@ -97,10 +97,13 @@ func sendRecoveryData(s *session.Session, doc *session.Document, validate bool) 
 		}
 		return prose.CountAs(len(names), one, many) + " (" + output.ShortList(names) + ")"
 	}
-	return view.List(append(restored,
-		named(res.GetTokens(), "API token", "API tokens"), named(res.GetClientCertificates(), "client certificate", "client certificates"),
-		named(res.GetProtectedDroplets(), "protected droplet", "protected droplets"),
-	)), nil
+	if doc.HasSecrets() {
+		restored = append(restored, named(res.GetTokens(), "API token", "API tokens"),
+			named(res.GetClientCertificates(), "client certificate", "client certificates"))
+	} else if len(res.GetProtectedDroplets()) == 0 { // a repeated restore
+		return "", nil
+	}
+	return view.List(append(restored, named(res.GetProtectedDroplets(), "protected droplet", "protected droplets"))), nil
 }
 
 // sendCertificates restores or validates a backup's certificates, and describes the changes, if any.

@@ -70,7 +70,7 @@ func (pl *planner) loadBackup(ctx context.Context, q *request) error {
 	}
 	pl.backup = &backup{
 		Backup: *doc.Backup, path: path, data: data,
-		settings: api.SettingsFromProto(doc.Settings), hasSecrets: doc.RecoveryData != "", hasEtcd: config.HasLaunchedEtcd(doc.NodeSettings),
+		settings: api.SettingsFromProto(doc.Settings), hasSecrets: doc.HasSecrets(), hasEtcd: config.HasLaunchedEtcd(doc.NodeSettings),
 	}
 	return nil
 }

@@ -2372,7 +2372,7 @@ type ExportRequest struct {
 	Secrets bool `protobuf:"varint,1,opt,name=secrets,proto3" json:"secrets,omitempty"`
 	// With secrets: also return the ACME account and the valid certificates of ingress.https, with their private keys.
 	SiteCertificates bool `protobuf:"varint,2,opt,name=site_certificates,json=siteCertificates,proto3" json:"site_certificates,omitempty"`
-	// With secrets: also return recovery_data.
+	// Also return recovery_data. Without secrets, there is some only while imported droplets are open.
 	RecoveryData  bool `protobuf:"varint,3,opt,name=recovery_data,json=recoveryData,proto3" json:"recovery_data,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

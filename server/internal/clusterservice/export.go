@@ -58,10 +58,13 @@ func (s *Service) exportState(ctx context.Context, st *inventory.State, req *pb.
 	if req.GetSecrets() && req.GetSiteCertificates() { // clients that do not ask cannot read them
 		all = append(all, s.exportCertificates(ctx, st)...)
 	}
-	if req.GetSecrets() && req.GetRecoveryData() && st.Meta != nil {
-		all = append(all, exportRecoveryData(st, s.Editor.Secrets.Export(ctx, st)))
+	switch {
+	case !req.GetRecoveryData() || st.Meta == nil:
+		return all, nil
+	case !req.GetSecrets():
+		return append(all, exportSafeguards(st)...), nil
 	}
-	return all, nil
+	return append(all, exportRecoveryData(st, s.Editor.Secrets.Export(ctx, st))), nil
 }
 
 // exported returns the backup objects for a record kind.

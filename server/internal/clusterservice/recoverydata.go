@@ -24,6 +24,8 @@ import (
 type recoveryData struct {
 	UID     string `json:"uid"`
 	HashKey string `json:"hash_key"`
+	// LacksSecrets marks the data of a backup without secrets, which has only the protected and the open droplets.
+	LacksSecrets bool `json:"lacks_secrets,omitempty"`
 	// Rebuilt is the cluster's Meta.Rebuilt. A backup from after the last rebuild has only credentials that were not lost.
 	Rebuilt time.Time `json:"rebuilt,omitzero"`
 	// ModernCiphers and AbortsOnClose are written as true and never read. The previous release restores them into its meta record.
@@ -46,11 +48,37 @@ type recoveryData struct {
 	Withdrawn map[string]poolWithdrawals `json:"withdrawn,omitempty"`
 }
 
+// safeguardsOf returns the part of the recovery data that is no secret.
+func safeguardsOf(st *inventory.State) recoveryData {
+	data := recoveryData{UID: st.Meta.UID, Rebuilt: st.Meta.Rebuilt, Protected: map[string]int64{}, Open: exportOpenDroplets(st)}
+	for d := range st.Droplets.Values() {
+		if d.Protected {
+			data.Protected[d.Name] = d.ID
+		}
+	}
+	return data
+}
+
+// exportSafeguards returns the recovery data of a backup without secrets, or nothing if no droplet is open.
+func exportSafeguards(st *inventory.State) []*pb.ExportResponse {
+	data := safeguardsOf(st)
+	if len(data.Open) == 0 {
+		return nil
+	}
+	data.LacksSecrets = true
+	return []*pb.ExportResponse{data.response()}
+}
+
+func (data *recoveryData) response() *pb.ExportResponse {
+	text, _ := json.Marshal(data) // records always marshal
+	return &pb.ExportResponse{Kind: "recovery data", Object: &pb.ExportResponse_RecoveryData{RecoveryData: string(text)}}
+}
+
 func exportRecoveryData(st *inventory.State, keys secrets.Backup) *pb.ExportResponse {
-	data := recoveryData{UID: st.Meta.UID, HashKey: st.Meta.HashKey, Rebuilt: st.Meta.Rebuilt, Protected: map[string]int64{}}
+	data := safeguardsOf(st)
+	data.HashKey = st.Meta.HashKey
 	data.SecretKeys = keys
 	data.Withdrawn = exportWithdrawals(st)
-	data.Open = exportOpenDroplets(st)
 	data.ModernCiphers = true
 	data.AbortsOnClose = true
 	for _, name := range slices.Sorted(st.Tokens.Keys()) {
@@ -61,11 +89,6 @@ func exportRecoveryData(st *inventory.State, keys secrets.Backup) *pb.ExportResp
 	}
 	if st.Authority != nil {
 		data.Authorities = st.Authority.Certificates
-	}
-	for d := range st.Droplets.Values() {
-		if d.Protected {
-			data.Protected[d.Name] = d.ID
-		}
 	}
 	for _, fqdn := range slices.Sorted(st.DNS.Keys()) {
 		name := &inventory.DNSRecords{FQDN: fqdn, Domain: st.DNS.Get(fqdn).Domain}
@@ -78,8 +101,7 @@ func exportRecoveryData(st *inventory.State, keys secrets.Backup) *pb.ExportResp
 		}
 		data.DNS = append(data.DNS, name)
 	}
-	text, _ := json.Marshal(data) // records always marshal
-	return &pb.ExportResponse{Kind: "recovery data", Object: &pb.ExportResponse_RecoveryData{RecoveryData: string(text)}}
+	return data.response()
 }
 
 // RestoreRecoveryData implements pb.ClusterServiceServer. It may take several transactions. The last one ends Meta.AwaitsRestore, so an
@@ -178,6 +200,9 @@ func (s *Service) decideRecovery(st *inventory.State, data *recoveryData) (d txn
 		}
 	}
 	s.restoreOpenDroplets(st, &d.Txn, data.Open)
+	if data.LacksSecrets { // a backup with secrets may still follow
+		return d
+	}
 	for _, name := range data.DNS {
 		if st.DNS.Get(name.FQDN) == nil {
 			d.Txn.Add(inventory.Put(s.Store.Keys, name))
