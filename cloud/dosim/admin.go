@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // Admin is a client of a simulator's own calls, those under /_sim/. The
@@ -91,6 +92,7 @@ type DropletChange struct {
 	HideAddresses *string   `json:"hide_addresses,omitempty"`
 	HideFor       *Duration `json:"hide_for,omitempty"`
 
+	CreatedAt time.Time           `json:"created_at,omitzero"` // makes it older
 	Container *ContainerBehaviour `json:"container,omitempty"` // sets the members that are not zero
 }
 

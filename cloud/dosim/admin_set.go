@@ -14,8 +14,9 @@ func (s *Sim) adminSetDroplet(r *http.Request, d *droplet) (any, error) {
 	behaviour, load := d.Behaviour, d.Load
 	body := struct {
 		*Behaviour
-		Load *Load `json:"load"`
-	}{Behaviour: &behaviour}
+		Load      *Load     `json:"load"`
+		CreatedAt time.Time `json:"created_at"`
+	}{Behaviour: &behaviour, CreatedAt: d.Created}
 	if err := decodeAdmin(r, &body); err != nil {
 		return nil, err
 	}
@@ -28,7 +29,7 @@ func (s *Sim) adminSetDroplet(r *http.Request, d *droplet) (any, error) {
 	if err := load.validate(); err != nil {
 		return nil, err
 	}
-	d.Behaviour, d.Load = behaviour, load
+	d.Behaviour, d.Load, d.Created = behaviour, load, body.CreatedAt
 	s.configureApp(d)
 	s.advance(d, time.Now())
 	return d.view(), nil

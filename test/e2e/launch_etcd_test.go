@@ -97,6 +97,34 @@ func TestLaunchedEtcdReplacesADeadMachine(t *testing.T) {
 	s.checkMembers(1)
 }
 
+// TestLaunchedEtcdRenewsItself replaces a load balancer for its age, and then all of them for a new size, under load.
+//
+//test:schedule alone (one lost request fails it)
+//test:tier release
+//test:part etcd
+func TestLaunchedEtcdRenewsItself(t *testing.T) {
+	s := newEtcdSite(t)
+	s.launch()
+	s.enableHTTPS()
+
+	aged := s.balancers()[1]
+	if _, err := s.cloud.Admin.SetDroplet(t.Context(), aged.ID, dosim.DropletChange{CreatedAt: time.Now().Add(-48 * time.Hour)}); err != nil {
+		t.Fatal(err)
+	}
+	s.underLoad("max_age", func() {
+		s.must("apply", "-f", s.write("age.yml", "load_balancers: {max_age: 24h}\n"))
+		s.awaitFull(3, false, func(d dosim.DropletView) bool { return d.ID == aged.ID })
+	})
+	s.checkMembers(3)
+
+	const size = "s-2vcpu-2gb"
+	s.underLoad("size", func() {
+		s.must("apply", "-f", s.write("size.yml", "load_balancers: {size: "+size+"}\n"))
+		s.awaitFull(3, false, func(d dosim.DropletView) bool { return d.Size != size })
+	})
+	s.checkMembers(3)
+}
+
 // TestLaunchedEtcdRecovery grows a cluster from one node, with interruptions. The cluster then loses its quorum, and then all machines
 // and the workstation.
 //

@@ -24,6 +24,39 @@ var (
 //test:tier release
 //test:part etcd
 func TestMigrationByLaunch(t *testing.T) {
+	moveSite(t, func(user *etcdSite) string {
+		said := user.confirmed(user.guide(migrationLaunch))
+		user.wantIn(said, "curl http://"+user.account()["addresses"][0]+"/")
+		user.wantIn(user.typed(user.guide(migrationLaunch)), "droplet close")
+		user.checkMembers(3)
+		return said
+	})
+}
+
+// TestMigrationByLaunchOnRaft is TestMigrationByLaunch with the built-in store.
+//
+//test:schedule alone (one lost request fails it)
+//test:tier release
+//test:part machines
+func TestMigrationByLaunchOnRaft(t *testing.T) {
+	moveSite(t, func(user *etcdSite) string { return user.confirmed("doproxy launch doproxy.yml") })
+}
+
+// TestMigrationByImport launches a cluster without the inventory, and imports that afterwards.
+//
+//test:schedule alone (one lost request fails it)
+//test:tier release
+//test:part etcd
+func TestMigrationByImport(t *testing.T) {
+	moveSite(t, func(user *etcdSite) string {
+		user.typed("mv inventory droplets; : >inventory")
+		return user.confirmed(user.guide(migrationLaunch)) + user.typed("doproxy droplet import --yes droplets 2>&1")
+	})
+}
+
+// moveSite moves a site of the script under load, and then closes its droplets. begin starts the new cluster, and returns its output.
+func moveSite(t *testing.T, begin func(user *etcdSite) string) {
+	t.Helper()
 	withoutLag := func(o *dosim.Options) { o.GetLag = 0 } // the script's droplets are read as soon as they are created
 	user := &etcdSite{launchedSite: launchedSite{laptop: newLaptopWith(t, withoutLag)}}
 	s := newScriptSite(t, user.cloud)
@@ -38,14 +71,13 @@ func TestMigrationByLaunch(t *testing.T) {
 	}
 	stopOld := s.watch(old)
 
-	said := user.confirmed(user.guide(migrationLaunch))
+	said := begin(user)
 	user.address = user.account()["addresses"][0]
 	stopNew := s.watchAddress(user.address)
-	user.wantIn(said, "curl http://"+user.address+"/")
+	user.wantIn(said, "http://"+user.address)
 	user.wantIn(said, "droplet close")
 	user.typed(user.guide(migrationTest))
 
-	user.wantIn(user.typed(user.guide(migrationLaunch)), "droplet close")
 	user.wantIn(user.typed("doproxy status || true"), "still open")
 	user.wantIn(user.wantExit(cli.ExitRefused, "doproxy droplet delete auto-nginx-1"), "strands the old load balancer")
 	time.Sleep(75 * time.Second) // the leader looks at new droplets within a minute
@@ -61,7 +93,6 @@ func TestMigrationByLaunch(t *testing.T) {
 		}
 		return nil
 	})
-	user.checkMembers(3)
 	s.checkNoneFails(stopNew())
 }
 
