@@ -67,13 +67,13 @@ func (h History) Observe(now time.Time, samples map[string]inventory.PoolSample)
 		current := nodeSample{Time: sample.Time, Epoch: sample.Epoch, Stable: totals, Canary: sample.Generations[h.Generation]}
 		nodes[name] = current
 		if isKnown && current.follows(last) {
-			stable = add(stable, subtract(current.Stable, last.Stable))
-			canary = add(canary, subtract(current.Canary, last.Canary))
+			stable = Sum(stable, subtract(current.Stable, last.Stable))
+			canary = Sum(canary, subtract(current.Canary, last.Canary))
 		}
 	}
 	h.Nodes = nodes
 	h.Intervals, h.Width = addInterval(h.Intervals, h.Width, h.compare(now, stable, canary))
-	h.Stable, h.Canary = add(h.Stable, stable), add(h.Canary, canary)
+	h.Stable, h.Canary = Sum(h.Stable, stable), Sum(h.Canary, canary)
 	return h
 }
 
@@ -81,7 +81,7 @@ func (h History) Observe(now time.Time, samples map[string]inventory.PoolSample)
 func (h History) others(sample inventory.PoolSample) (totals inventory.GenerationSample, isCounted bool) {
 	for generation, of := range sample.Generations {
 		if generation != h.Generation {
-			totals, isCounted = add(totals, of), true
+			totals, isCounted = Sum(totals, of), true
 		}
 	}
 	return totals, isCounted
@@ -90,7 +90,7 @@ func (h History) others(sample inventory.PoolSample) (totals inventory.Generatio
 // Total returns the sum of all generations in a sample.
 func Total(sample inventory.PoolSample) (total inventory.GenerationSample) {
 	for _, of := range sample.Generations {
-		total = add(total, of)
+		total = Sum(total, of)
 	}
 	return total
 }
@@ -100,7 +100,8 @@ func (s nodeSample) follows(last nodeSample) bool {
 	return s.Epoch == last.Epoch && s.Stable.Requests >= last.Stable.Requests && s.Canary.Requests >= last.Canary.Requests
 }
 
-func add(a, b inventory.GenerationSample) inventory.GenerationSample { return combine(a, b, 1) }
+// Sum returns the counts of two samples together.
+func Sum(a, b inventory.GenerationSample) inventory.GenerationSample { return combine(a, b, 1) }
 
 func subtract(a, b inventory.GenerationSample) inventory.GenerationSample { return combine(a, b, -1) }
 

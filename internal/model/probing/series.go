@@ -118,6 +118,11 @@ func (s *Series) IsOpen(of ...Side) bool {
 // AwaitsNew reports whether a probe of a new droplet is open, or waits for its turn.
 func (s *Series) AwaitsNew() bool { return s.needsNew || s.IsOpen(Starting, New) }
 
+// AwaitsBaseline reports whether further probes will add to the baseline, if the old side has droplets.
+func (s *Series) AwaitsBaseline(now time.Time) bool {
+	return s.IsOpen(Baseline) || s.needsBaseline(now)
+}
+
 func (s *Series) hasSpentBudget() bool {
 	return s.bySide[Baseline].sent+s.bySide[New].sent+s.bySide[Old].sent >= Budget
 }
