@@ -17,7 +17,6 @@ import (
 	"github.com/doproxy/doproxy/internal/controller/backup"
 	"github.com/doproxy/doproxy/internal/controller/failover"
 	"github.com/doproxy/doproxy/internal/controller/firewall"
-	"github.com/doproxy/doproxy/internal/controller/firstrelease"
 	"github.com/doproxy/doproxy/internal/controller/hangcheck"
 	"github.com/doproxy/doproxy/internal/controller/hostcheck"
 	"github.com/doproxy/doproxy/internal/controller/incident"
@@ -28,6 +27,7 @@ import (
 	"github.com/doproxy/doproxy/internal/controller/release"
 	"github.com/doproxy/doproxy/internal/controller/releasetag"
 	"github.com/doproxy/doproxy/internal/controller/shift"
+	"github.com/doproxy/doproxy/internal/controller/trials"
 	"github.com/doproxy/doproxy/internal/controller/worker"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/restart"
@@ -93,7 +93,7 @@ func (l *leader) controllers() ([]control.Controller, error) {
 		release.New(a.keys, a.o.Units),
 		fleet.NewMembersWithResolver(a.keys, l.account, a.o.Resolver),
 		pullcheck.New(a.secrets, a.o.Registry),
-		firstrelease.New(a.keys, l.probes, prober.Probe),
+		trials.New(a.keys, l.probes, prober.Probe),
 		hangcheck.New(l.probes, prober.Probe),
 		hostcheck.New(a.keys, prober.ProbeHost),
 	)

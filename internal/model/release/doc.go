@@ -30,7 +30,7 @@
 //	group.go      a source and its linked pools, whose templates link.go compares; groupfailure.go rolls them back
 //	hold.go       what a linked pool waits for; earlyboot.go has the droplets that it boots meanwhile
 //	trial.go      replacements for max_age and rebalancing
-//	first.go      a pool's first release, which nothing can be compared with; firstwatch.go judges it
+//	first.go      a pool's first release, which nothing can be compared with; firsttrial.go judges it
 //	history.go    the outcome of each generation, and the target of a rollback
 //
 // docs/designs/0014-releases.md has the state diagram and the rules that the tests enumerate.

@@ -3,24 +3,15 @@ package release
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/judge"
 	"github.com/doproxy/doproxy/internal/model/probing"
 	"github.com/doproxy/doproxy/internal/model/timing"
+	"github.com/doproxy/doproxy/internal/model/trial"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
-
-// CheckWatch collects the probes of a CheckRun. It is not stored, so a new leader begins again.
-type CheckWatch struct {
-	subject string // identifies the generation and the checks
-	began   time.Time
-	series  probing.Series
-	// concluded is the pool's revision at the result, or zero. If a later one is pending, a request has asked for another result.
-	concluded inventory.Revision
-}
 
 // CheckRunTime returns how long a leader takes for the result of a CheckRun at most.
 func CheckRunTime(p *inventory.Pool) time.Duration {
@@ -28,45 +19,34 @@ func CheckRunTime(p *inventory.Pool) time.Duration {
 	return max(rules.Patience, rules.ReadyTime, verdict.MaxProbeTime) + AnalysisInterval
 }
 
-// Observe returns the watch of a pool's CheckRun, or nil if that is not due. w may be nil.
-func (w *CheckWatch) Observe(st *inventory.State, p *inventory.Pool, now time.Time) *CheckWatch {
+// AdvanceChecks runs the trial of a pool's CheckRun, if that is due. known may be nil.
+func AdvanceChecks(known *trial.Trial, st *inventory.State, p *inventory.Pool, now time.Time) TrialStep {
 	if !IsCheckRunDue(st, p) {
-		return nil
-	}
-	subject := fmt.Sprint(p.Created, CurrentRollout(st, p).Generation, p.RolloutChecks(), requiredPaths(p.CheckRun))
-	if w == nil || w.subject != subject {
-		return &CheckWatch{subject: subject, began: now}
-	}
-	if isRepeated := w.concluded != 0 && w.concluded != p.Mod; isRepeated {
-		return &CheckWatch{subject: subject, began: now}
-	}
-	return w
-}
-
-// Advance judges the checks, and returns their next probes or what to store of their result.
-func (w *CheckWatch) Advance(st *inventory.State, p *inventory.Pool, now time.Time) FirstStep {
-	rules := firstRules(p)
-	results, excused := requireOnly(requiredPaths(p.CheckRun), w.series.Results())
-	if ready := lastRecovery(results, lastServed(st, p).Add(rules.ReadyTime)); !ready.IsZero() {
-		results = slices.DeleteFunc(results, func(r probing.Result) bool { return r.Sent.Before(ready) })
-		rules.MinTime += ready.Add(AnalysisInterval).Sub(w.began)
+		return TrialStep{}
 	}
 
-	e := judge.Evidence{Began: w.began, Probes: probing.Summarize(results), IsProbing: len(results) == 0}
-	result := withCounts(judge.Change(e, rules, now), e)
-	if len(firstTargets(st, p)) == 0 { // only the end of maintenance is due without droplets, and it must not wait for them
+	required := requiredPaths(p.CheckRun)
+	t := trial.Open(known, trial.Checks, fmt.Sprint(p.Created, CurrentRollout(st, p).Generation, p.RolloutChecks(), required), now)
+	t.Rules = firstRules(p)
+	t.Required = required
+	t.New = probing.Target{State: st, Droplets: firstTargets(st, p)}
+	t.ReadyBy = lastServed(st, p).Add(t.Rules.ReadyTime)
+	t.Start(now, 0)
+
+	result := withCounts(t.Result(now), t.Evidence(now))
+	if len(t.New.Droplets) == 0 { // only the end of maintenance is due without droplets, and it must not wait for them
 		result = judge.Result{Verdict: judge.Unverified}
 	}
 	if result.Verdict == judge.Pending {
-		return probeFurther(st, p, &w.series, result, now)
+		return awaitResult(t, result, now)
 	}
+	excused := t.UnrequiredFailure()
 	if excused != nil {
 		result.Message += fmt.Sprintf("; a check that already failed before the change still does (%s)", excused)
 	}
 
-	w.concluded = p.Mod
 	next := *p
-	next.CheckRun = concludeRun(*p.CheckRun, result, e.Probes.Failure, excused)
+	next.CheckRun = concludeRun(*p.CheckRun, result, t.Probes().Failure, excused)
 	next.CheckRun.Generation = CurrentRollout(st, p).Generation
 
 	writes := Writes{Pool: &next}
@@ -74,7 +54,7 @@ func (w *CheckWatch) Advance(st *inventory.State, p *inventory.Pool, now time.Ti
 		writes = EndMaintenance(&next, now)
 	}
 	writes.Rollout = verifyRollout(st, &next)
-	return FirstStep{Writes: writes}
+	return TrialStep{Writes: writes}
 }
 
 // lastServed returns when the last of a pool's droplets began to serve.
@@ -102,27 +82,6 @@ func verifyRollout(st *inventory.State, p *inventory.Pool) *inventory.Rollout {
 	next := *stored
 	next.Guard = p.CheckRun.Result
 	return &next
-}
-
-// requireOnly returns a copy of results in which only the checks of some paths can fail, and the last failure of another, or nil.
-func requireOnly(paths []string, results []probing.Result) (counted []probing.Result, excused error) {
-	isRequired := func(c verdict.FailedCheck) bool { return slices.Contains(paths, c.Path) }
-	counted = slices.Clone(results)
-	for i, r := range counted {
-		failed, areChecks := errors.AsType[verdict.ChecksError](r.Failure)
-		if !areChecks {
-			continue
-		}
-
-		if others := slices.DeleteFunc(slices.Clone(failed), isRequired); len(others) > 0 {
-			excused = others
-		}
-		counted[i].Failure = nil
-		if own := slices.DeleteFunc(slices.Clone(failed), func(c verdict.FailedCheck) bool { return !isRequired(c) }); len(own) > 0 {
-			counted[i].Failure = own
-		}
-	}
-	return counted, excused
 }
 
 // concludeRun returns a run with its result. failure and excused are the last failures of its required and its other checks, or nil.
