@@ -32,7 +32,7 @@ func (c *controller) planProbes(plan *control.Plan, s *inventory.State, now time
 			c.Probes.Plan(plan, w.ProbeNeed(s, s.Pools.Get(pool), now), c.Probe, now)
 		}
 	}
-	for _, need := range c.evidence.CheckNeeds() {
+	for _, need := range c.evidence.CheckNeeds(now) {
 		c.Probes.Plan(plan, need, c.ProbeChange, now)
 	}
 }

@@ -149,13 +149,16 @@ func stagedFault(p *draft.Pool, evidence *Evidence, staged *inventory.StagedBack
 // judgeBackend rolls a change back if it is bad, and applies it once nothing is pending. The first node runs it long enough for a
 // comparison with the others. Without a serving droplet or another node, there is nothing to compare.
 func judgeBackend(p *draft.Proposal, evidence *Evidence, staged *inventory.StagedBackend) {
-	t := evidence.trialOf(p.View.State, p.Stored(), staged, p.View.Now)
+	t, isOpen := evidence.backends[p.Name()]
+	if !isOpen { // as in a forecast
+		return
+	}
 	if hasServing(p.View, p.Name()) && p.View.State.Nodes.Len() > 1 {
-		t.rules.MinTime = p.View.Deadline(staged.Applied, release.BackendTrialTime(p.Stored().Backend)).Sub(t.evidence.Began)
+		t.Rules.MinTime = p.View.Deadline(staged.Applied, release.BackendTrialTime(p.Stored().Backend)).Sub(t.Began(p.View.Now))
 	}
 
-	areAllUp := evidence.backends[p.Name()].downSince.IsZero() // otherwise the health checks give the better reason
-	switch result := t.judge(p.View.Now); {
+	areAllUp := t.downSince.IsZero() // otherwise the health checks give the better reason
+	switch result := t.result(p.View.Now); {
 	case result.Verdict == judge.Pending, !areAllUp:
 		p.Notes.WakeAt(p.View.Now.Add(release.AnalysisInterval))
 	case result.Verdict == judge.Bad:

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/doproxy/doproxy/internal/model/judge"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/probing"
 	"github.com/doproxy/doproxy/internal/model/release"
@@ -36,19 +35,14 @@ type moveKey struct {
 // UpdateChecks keeps a check for each change in a state that needs one. The change then waits for the probes of CheckNeeds.
 func (e *Evidence) UpdateChecks(s *inventory.State, now time.Time) {
 	// Each probe that ends brings a plan, mostly for the same state.
-	if s.Revision == 0 || s.Revision != e.checked || len(e.moves)+len(e.backendChecks) == 0 {
+	if s.Revision == 0 || s.Revision != e.checked || len(e.moves) == 0 {
 		e.selectMoves(s, now)
-		e.selectBackendChecks(s)
+		e.selectBackendSides(s)
 		e.checked = s.Revision
 	}
 
 	for _, m := range e.moves {
 		m.update(now)
-	}
-	for pool, c := range e.backendChecks {
-		c.update()
-		t := e.trialOf(s, s.Pools.Get(pool), s.StagedBackends.Get(pool), now)
-		c.needsProbes = judge.NeedsProbes(t.evidence, t.rules, now)
 	}
 }
 
@@ -92,25 +86,6 @@ func reportedCounts(s *inventory.State, droplets []*inventory.Droplet) (sum verd
 	return sum
 }
 
-// selectBackendChecks is selectMoves for staged backends.
-func (e *Evidence) selectBackendChecks(s *inventory.State) {
-	known := e.backendChecks
-	e.backendChecks = map[string]*backendCheck{}
-	for pool, staged := range s.StagedBackends.All() {
-		p := s.Pools.Get(pool)
-		if p == nil || !staged.IsProbed(p) || staged.Applied.IsZero() {
-			continue
-		}
-
-		c := known[pool]
-		if c == nil || c.revision != staged.Mod {
-			c = &backendCheck{revision: staged.Mod}
-		}
-		c.with, c.without = sidesOfBackendChange(s, p, staged)
-		e.backendChecks[pool] = c
-	}
-}
-
 // readyBy returns until when the droplets of a move's check that begins now may fail it. Those that have just passed their health check
 // get as long to become ready as in a rollout.
 func readyBy(p *inventory.Pool, droplets []*inventory.Droplet, now time.Time) time.Time {
@@ -123,9 +98,9 @@ func readyBy(p *inventory.Pool, droplets []*inventory.Droplet, now time.Time) ti
 }
 
 // CheckNeeds returns the probes that the checks of all pools need, in the same order for the same state.
-func (e *Evidence) CheckNeeds() (needs []probing.Need) {
-	for _, c := range lists.ByKey(e.backendChecks) {
-		needs = append(needs, c.need())
+func (e *Evidence) CheckNeeds(now time.Time) (needs []probing.Need) {
+	for _, t := range lists.ByKey(e.backends) {
+		needs = append(needs, t.Need(now))
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(e.moves), moveKey.compare) {
 		if m := e.moves[key]; !m.hasPassed() {
@@ -191,7 +166,7 @@ func (e *Evidence) sharedMoveTime(pool string) time.Time {
 // IsProbingManyMoves reports whether there are many checks, and a move still awaits the result of its first probe.
 func (e *Evidence) IsProbingManyMoves() bool {
 	const many = 20
-	if len(e.moves)+len(e.backendChecks) <= many {
+	if len(e.moves)+len(e.backends) <= many {
 		return false
 	}
 	for _, m := range e.moves {
@@ -272,21 +247,6 @@ func withoutMove(s *inventory.State, taker, probed *inventory.Pool) probing.Targ
 		}
 	}
 	return probing.Target{State: without, Droplets: servers}
-}
-
-// sidesOfBackendChange returns a pool with its new and its previous backend, as they would be after any maintenance. Both have the new TLS
-// and protocol, which HAProxy's health checks judge.
-func sidesOfBackendChange(s *inventory.State, p *inventory.Pool, staged *inventory.StagedBackend) (with, without probing.Target) {
-	changed := *p.WithoutMaintenance()
-	previous := changed
-	previous.Backend = staged.FormerBackend(&changed).WithEndpoint(p.Backend.Endpoint())
-	previous.Backend.Port = staged.Former.Port
-
-	servers := slices.DeleteFunc(slices.Clone(s.PoolServers(p.Name)), func(d *inventory.Droplet) bool { return d.Phase != inventory.Serving })
-	servers = preferHealthy(s, servers)
-	with = probing.Target{State: withPool(s, &changed), Droplets: servers}
-	without = probing.Target{State: withPool(s, &previous), Droplets: servers}
-	return with, without
 }
 
 // checksOfMove groups the droplets that would get a pool's routes by pool and generation. A fix must not vouch for the release that it

@@ -37,7 +37,7 @@ func (p *prober) runUntil(e *Evidence, isOver func() bool) {
 		return true, p.respond(s)
 	}
 	for end := p.elapsed + 10*time.Minute; p.elapsed < end && !isOver(); p.elapsed += 100 * time.Millisecond {
-		for _, need := range e.CheckNeeds() {
+		for _, need := range e.CheckNeeds(p.now()) {
 			began := p.now()
 			due, _ := p.scheduler.Start(need, began)
 			for _, probe := range due {
@@ -97,7 +97,8 @@ func judgeChange(former, next inventory.Backend, with, without error) judge.Resu
 	p.runUntil(&e, func() bool {
 		e.Observe(s, p.now())
 		e.UpdateChecks(s, p.now())
-		result = e.trialOf(s, s.Pools.Get("web"), staged, p.now()).judge(p.now())
+		test := e.backends["web"]
+		result = test.result(p.now())
 		return result.Verdict != judge.Pending
 	})
 	return result

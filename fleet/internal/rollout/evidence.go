@@ -5,30 +5,27 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/fleet/analysis"
-	"github.com/doproxy/doproxy/fleet/internal/observe"
 	"github.com/doproxy/doproxy/internal/model/release"
-	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
 
 // Evidence accumulates the nodes' samples for the guard, canaries and staged backends during a term. The zero value is empty.
 type Evidence struct {
-	watches  map[string]*release.Watch  // by pool
-	canaries map[string]canaryEvidence  // by pool
-	backends map[string]backendEvidence // by pool
+	watches  map[string]*release.Watch // by pool
+	canaries map[string]canaryEvidence // by pool
+	backends map[string]backendTest    // by pool
 	// beforeBackends is what the clients of each pool with a staged backend got before it.
 	beforeBackends map[string]verdict.Counts
 
-	moves         map[moveKey]*move
-	backendChecks map[string]*backendCheck // by pool
-	checked       inventory.Revision       // of the state for which both were selected
+	moves   map[moveKey]*move
+	checked inventory.Revision // of the state for which moves and the sides of backends were selected
 }
 
 // Observe adds the samples in a state.
 func (e *Evidence) Observe(s *inventory.State, now time.Time) {
 	if e.canaries == nil {
-		e.canaries, e.backends = map[string]canaryEvidence{}, map[string]backendEvidence{}
+		e.canaries = map[string]canaryEvidence{}
 	}
 	e.observeWatched(s, now)
 	e.observeCanaries(s, now)
@@ -65,16 +62,6 @@ type canaryEvidence struct {
 	period  string
 	history analysis.History
 }
-
-// backendEvidence is what was observed since the first node applied a backend change.
-type backendEvidence struct {
-	applied   time.Time          // identifies the change
-	downSince time.Time          // when droplets began to be down on that node alone; zero while none is
-	history   verdict.Comparison // of the errors on that node, compared with those on the others
-}
-
-// firstNodeNumber stands for the first node in a history, in place of a canary's generation.
-const firstNodeNumber = 1
 
 // observeCanaries adds the nodes' samples to the history of each canary that serves.
 func (e *Evidence) observeCanaries(s *inventory.State, now time.Time) {
@@ -117,92 +104,4 @@ func comparableSample(s *inventory.State, pool string, sample inventory.PoolSamp
 		sample.Generations[number] = generation
 	}
 	return sample
-}
-
-// observeBeforeBackends records the nodes' reports when a backend change is staged. Failures that a change may have caused must not pass
-// for an outage before it, or before the next attempt.
-func (e *Evidence) observeBeforeBackends(s *inventory.State, now time.Time) {
-	const reportLife = time.Minute
-
-	known := e.beforeBackends
-	e.beforeBackends = map[string]verdict.Counts{}
-	for pool, staged := range s.StagedBackends.All() {
-		if !staged.IsPending() && now.Sub(staged.Reverted) >= reportLife {
-			continue
-		}
-		if before, isKnown := known[pool]; isKnown {
-			e.beforeBackends[pool] = before
-			continue
-		}
-
-		unchanged := *s
-		if !staged.Applied.IsZero() { // this leader is new
-			unchanged.Nodes.Delete(staged.Node)
-		}
-		e.beforeBackends[pool] = verdict.ReportOf(&unchanged, pool).Counts()
-	}
-}
-
-// observeStagedBackends compares each node that tests a backend change with the other nodes.
-func (e *Evidence) observeStagedBackends(s *inventory.State, now time.Time) {
-	maps.DeleteFunc(e.backends, func(pool string, known backendEvidence) bool {
-		staged := s.StagedBackends.Get(pool)
-		return !staged.IsPending() || !staged.Applied.Equal(known.applied)
-	})
-	for pool, staged := range s.StagedBackends.All() {
-		if !staged.IsPending() || staged.Applied.IsZero() {
-			continue
-		}
-		known, isKnown := e.backends[pool]
-		if !isKnown {
-			known = backendEvidence{applied: staged.Applied, history: verdict.Begin(now, firstNodeNumber)}
-		}
-		known.history = known.history.Observe(now, samplesByNode(s, staged))
-		switch {
-		case countDownOnFirst(s, staged) == 0:
-			known.downSince = time.Time{}
-		case known.downSince.IsZero():
-			known.downSince = now
-		}
-		e.backends[pool] = known
-	}
-}
-
-// samplesByNode converts a pool's samples for canary analysis, with the first node as the canary.
-func samplesByNode(s *inventory.State, staged *inventory.StagedBackend) map[string]inventory.PoolSample {
-	out := map[string]inventory.PoolSample{}
-	for node, of := range s.Samples.All() {
-		sample, isCounted := of.Pools[staged.Pool]
-		if !isCounted {
-			continue
-		}
-		total := verdict.WholePool(sample)
-		total.ResponseTimes = nil // they depend on the node's region
-		if serving.IsInMaintenance(s.Pools.Get(staged.Pool)) {
-			total, sample.Epoch = inventory.GenerationSample{}, "maintenance"
-		}
-		sample.Generations = map[int64]inventory.GenerationSample{0: total}
-		if node == staged.Node {
-			sample.Generations = map[int64]inventory.GenerationSample{0: {}, firstNodeNumber: total}
-		}
-		out[node] = sample
-	}
-	return out
-}
-
-// countDownOnFirst counts the serving droplets that are down on the first node and up on most others.
-func countDownOnFirst(s *inventory.State, staged *inventory.StagedBackend) (down int) {
-	first := s.Nodes.Get(staged.Node)
-	if first == nil || first.HAProxy != observe.HAProxyRunning {
-		return 0
-	}
-	others := *s
-	others.Nodes.Delete(staged.Node)
-	nodes := observe.NewNodes(&others)
-	for _, d := range s.PoolServers(staged.Pool) {
-		if d.Phase == inventory.Serving && first.Health(d).Health == inventory.Down && nodes.HasQuorum(d, inventory.Up) {
-			down++
-		}
-	}
-	return down
 }
