@@ -11,6 +11,7 @@ import (
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/internal/model/timing"
+	"github.com/doproxy/doproxy/internal/model/trial"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -63,12 +64,14 @@ func (e *Evidence) selectMoves(s *inventory.State, now time.Time) {
 			without := withoutMove(s, taker, probed)
 			m := known[key]
 			if m == nil || !slices.Equal(m.taker.RolloutChecks(), probed.RolloutChecks()) { // probes of other checks say nothing
-				m = &move{readyBy: readyBy(probed, droplets, now), before: reportedCounts(s, without.Droplets)}
-				m.probes.AcceptsClientErrors = true
+				m = &move{Trial: trial.Open(nil, trial.RouteMove, "", now)}
+				m.ReadyBy = readyBy(probed, droplets, now)
+				m.Before.Clients = reportedCounts(s, without.Droplets)
+				m.AcceptsClientErrors = true
 			}
 			m.taker = probed
-			m.with = probing.Target{State: with, Droplets: droplets}
-			m.without = without
+			m.New = probing.Target{State: with, Droplets: droplets}
+			m.Old = without
 			e.moves[key] = m
 		}
 	}
@@ -104,7 +107,7 @@ func (e *Evidence) CheckNeeds(now time.Time) (needs []probing.Need) {
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(e.moves), moveKey.compare) {
 		if m := e.moves[key]; !m.hasPassed() {
-			needs = append(needs, m.need())
+			needs = append(needs, m.need(now))
 		}
 	}
 	return needs

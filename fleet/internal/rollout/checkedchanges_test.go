@@ -10,6 +10,7 @@ import (
 
 	"github.com/doproxy/doproxy/internal/model/judge"
 	"github.com/doproxy/doproxy/internal/model/probing"
+	"github.com/doproxy/doproxy/internal/model/trial"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -64,15 +65,16 @@ func newMove() *move {
 	target := func(name, address string) probing.Target {
 		return probing.Target{State: &inventory.State{}, Droplets: []*inventory.Droplet{{Name: name, PrivateIPv4: netip.MustParseAddr(address)}}}
 	}
-	m := &move{check: check{with: target("new", "10.0.0.1"), without: target("old", "10.0.0.2")}, taker: &inventory.Pool{}}
-	m.probes.AcceptsClientErrors = true
+	m := &move{Trial: trial.Open(nil, trial.RouteMove, "", checkStart), taker: &inventory.Pool{}}
+	m.New, m.Old = target("new", "10.0.0.1"), target("old", "10.0.0.2")
+	m.AcceptsClientErrors = true
 	return m
 }
 
 // sides returns a respond with one outcome for each side of a move.
 func sides(m *move, with, without error) respond {
 	return func(s *inventory.State) error {
-		return map[*inventory.State]error{m.with.State: with, m.without.State: without}[s]
+		return map[*inventory.State]error{m.New.State: with, m.Old.State: without}[s]
 	}
 }
 
@@ -170,7 +172,7 @@ func TestPoolThatHangsBlocksAMoveWhateverItsTimeout(t *testing.T) {
 func TestStartingApplicationFailsNoCheckUntilItShouldBeReady(t *testing.T) {
 	const patience = 30 * time.Second
 	m := newMove()
-	m.readyBy = checkStart.Add(patience)
+	m.ReadyBy = checkStart.Add(patience)
 	p := prober{took: time.Millisecond, respond: sides(m, errors.New("status 502"), nil)}
 	p.runMove(m)
 
@@ -188,10 +190,10 @@ func TestStartingApplicationFailsNoCheckUntilItShouldBeReady(t *testing.T) {
 func TestOccasionalFailuresWithoutTheChangeDoNotExcuseIt(t *testing.T) {
 	for phase := range 4 {
 		m := newMove()
-		m.readyBy = checkStart.Add(30 * time.Second)
+		m.ReadyBy = checkStart.Add(30 * time.Second)
 		sentWithout := 0
 		p := prober{took: time.Millisecond, respond: func(s *inventory.State) error {
-			if s == m.with.State {
+			if s == m.New.State {
 				return errServer
 			}
 			sentWithout++

@@ -13,7 +13,10 @@ import (
 func addMove(e *Evidence, pool string, results ...probing.Result) {
 	m := newMove()
 	for _, r := range results {
-		m.began = checkStart
+		var scheduler probing.Scheduler
+		due, _ := scheduler.Start(m.need(checkStart), checkStart)
+		r.Sent = checkStart
+		scheduler.End(due[0], r)
 		if !r.HasFailed() {
 			m.ended = r.Ended
 		}
