@@ -26,7 +26,6 @@ import (
 	"github.com/doproxy/doproxy/internal/controller/pullcheck"
 	"github.com/doproxy/doproxy/internal/controller/release"
 	"github.com/doproxy/doproxy/internal/controller/releasetag"
-	"github.com/doproxy/doproxy/internal/controller/shift"
 	"github.com/doproxy/doproxy/internal/controller/trials"
 	"github.com/doproxy/doproxy/internal/controller/worker"
 	"github.com/doproxy/doproxy/inventory"
@@ -89,7 +88,6 @@ func (l *leader) controllers() ([]control.Controller, error) {
 		incident.NewTracker(a.keys, a.health),
 		incident.NewHeartbeat(a.health, a.webhooks.Ping),
 		project.New(l.account),
-		shift.New(a.keys, l.probes, prober.Probe),
 		release.New(a.keys, a.o.Units),
 		fleet.NewMembersWithResolver(a.keys, l.account, a.o.Resolver),
 		pullcheck.New(a.secrets, a.o.Registry),

@@ -98,8 +98,8 @@ var regressions = []regression{
 		{"fleet/internal/members/plan.go", "case mayRemove ||", "case mayRemove || true ||"},
 	}},
 	{"shift_continues_to_dead_pool", 74, "splits", []edit{
-		{"internal/controller/shift/controller.go", "Shift.Candidate); o != nil", "Shift.Candidate); false"},
-		{"internal/controller/shift/controller.go", "next.Weights); obstacle != nil", "next.Weights); false"},
+		{"internal/model/shift/shift.go", "Shift.Candidate); o != nil", "Shift.Candidate); false"},
+		{"internal/model/shift/shift.go", "next.Weights); obstacle != nil", "next.Weights); false"},
 	}},
 	{"broken_upgrade_stays", 3003604, "upgrades", []edit{
 		{"internal/install/upgrade/installer.go", "case !state.Unfinished:", "case true:"},

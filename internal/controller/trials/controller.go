@@ -1,5 +1,5 @@
-// Package trials is the leader's controller for the trials that change no droplet. It runs those of first releases and of declared checks,
-// and stores their verdicts. It also records what clients get from a release that completed without passing.
+// Package trials is the leader's controller for the trials that change no droplet. It runs those of first releases, declared checks and
+// shifts, and stores their verdicts. It also records what clients get from a release that completed without passing.
 package trials
 
 import (
@@ -8,6 +8,7 @@ import (
 	"github.com/doproxy/doproxy/control"
 	"github.com/doproxy/doproxy/internal/controller/probes"
 	"github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/internal/model/shift"
 	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/internal/model/trial"
 	"github.com/doproxy/doproxy/internal/model/verdict"
@@ -22,6 +23,7 @@ var machines = []struct {
 }{
 	{trial.FirstRelease, release.IsFirstPending, release.AdvanceFirst},
 	{trial.Checks, release.IsCheckRunPending, release.AdvanceChecks},
+	{trial.Shift, shift.IsPending, shift.Advance},
 }
 
 // key identifies a trial. A pool has at most one of each kind.
@@ -92,12 +94,16 @@ func (c *controller) plan(v control.View) (out control.Plan) {
 // add adds the step of one trial to a plan.
 func (c *controller) add(out *control.Plan, k key, step release.TrialStep, now time.Time) {
 	c.write(out, step.Writes)
-	if step.Trial == nil {
-		return
+	if step.Wait != nil {
+		out.Report.Waits = append(out.Report.Waits, *step.Wait)
 	}
-	c.trials[k] = step.Trial
-	out.Next = timing.Sooner(out.Next, step.WakeAt)
-	c.scheduler.Plan(out, step.Trial.Need(now), c.probe, now)
+	if !step.WakeAt.IsZero() {
+		out.Next = timing.Sooner(out.Next, step.WakeAt)
+	}
+	if step.Trial != nil {
+		c.trials[k] = step.Trial
+		c.scheduler.Plan(out, step.Trial.Need(now), c.probe, now)
+	}
 }
 
 // review stores new evidence about a pool's release, unless a verdict is on its way.

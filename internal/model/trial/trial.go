@@ -102,10 +102,16 @@ func (t *Trial) restart(now time.Time) {
 
 // Start records that the new side gets clients, unless it already does. Canary analysis gives it slowStart to warm up.
 func (t *Trial) Start(now time.Time, slowStart inventory.Duration) {
-	if t.started.IsZero() {
-		t.started = now
-		t.clients.SlowStart = slowStart
+	if t.HasStarted() {
+		return
 	}
+	if t.Rules.Role == judge.Ahead { // the probes that have admitted it have had their result
+		t.restart(now)
+		t.probes.RenewBudget()
+		t.ReadyBy = time.Time{}
+	}
+	t.started = now
+	t.clients.SlowStart = slowStart
 }
 
 // HasStarted reports whether the new side gets clients.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/doproxy/doproxy/internal/model/judge"
 	"github.com/doproxy/doproxy/internal/model/probing"
+	"github.com/doproxy/doproxy/internal/model/trial"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -15,12 +16,12 @@ func TestOnePassAdmitsACandidate(t *testing.T) {
 	st.Pools.Set("green", &inventory.Pool{PoolSpec: inventory.PoolSpec{Name: "green"}})
 	shift := &inventory.Shift{Candidate: "green", Previous: inventory.SplitWeights{"blue": 100}}
 	now := time.Unix(1_800_000_000, 0)
-	h := &history{began: now}
+	h := trial.Open(nil, trial.Shift, "", now)
 
 	var scheduler probing.Scheduler
 	probe := func(need probing.Need, failure error) {
 		now = now.Add(time.Second)
-		need.Series = &h.probes
+		need.Series = h.Need(now).Series
 		started, _ := scheduler.Start(need, now)
 		scheduler.End(started[0], probing.Result{Sent: now, Ended: now, IsKnown: true, Failure: failure})
 	}
@@ -32,7 +33,7 @@ func TestOnePassAdmitsACandidate(t *testing.T) {
 		want    judge.Verdict
 	}{{errors.New("status 500"), judge.Pending}, {nil, judge.Verified}} {
 		probe(probing.Need{New: target}, step.failure)
-		if got := h.judgeCheck(&st, shift, now); got.Verdict != step.want {
+		if got := judgeCheck(h, &st, shift, now); got.Verdict != step.want {
 			t.Errorf("after the failure %v: got %s (%s), want %s", step.failure, got.Verdict, got.Message, step.want)
 		}
 	}

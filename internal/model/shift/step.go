@@ -6,6 +6,7 @@ import (
 
 	"github.com/doproxy/doproxy/internal/model/judge"
 	"github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/internal/model/trial"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -19,19 +20,19 @@ type outcome struct {
 }
 
 // outcomeOf turns the judge's result into the outcome of a pool's current step.
-func (h *history) outcomeOf(st *inventory.State, p *inventory.Pool, result judge.Result, now time.Time) outcome {
+func outcomeOf(t *trial.Trial, st *inventory.State, p *inventory.Pool, result judge.Result, now time.Time) outcome {
 	s := p.Shift
-	minEnd := h.clients.Since.Add(time.Duration(s.Policy.Duration))
+	minEnd := t.Began(now).Add(time.Duration(s.Policy.Duration))
 	switch {
 	case result.Verdict == judge.Bad:
 		return outcome{failure: describeFailure(st, p, result)}
 	case result.Verdict == judge.Outage:
-		return h.awaitRecovery(s, result, now)
+		return awaitRecovery(t, s, result, now)
 	case now.Before(minEnd):
 		what := fmt.Sprintf("pool %s to serve for %s (rollout.canary.duration)", s.Candidate, s.Policy.Duration)
 		return waitFor(inventory.WaitCanary, what, minEnd)
-	case !takesAll(s) && h.clients.Judge(s.Policy, now).Verdict != inventory.VerdictPassed:
-		return h.awaitAnalysis(s, result, now)
+	case !takesAll(s) && t.Clients().Judge(s.Policy, now).Verdict != inventory.VerdictPassed:
+		return awaitAnalysis(t.Clients(), s, result, now)
 	case result.Verdict == judge.Pending:
 		return waitFor(inventory.WaitEvidence, result.Message, result.Until)
 	case result.Failing == judge.Down && result.Basis != inventory.BasisProbes: // the judge has found the previous pools no better
@@ -54,8 +55,8 @@ func waitFor(reason inventory.WaitReason, what string, until time.Time) outcome 
 }
 
 // awaitRecovery holds a step while both sides fail. A rollback would help no client.
-func (h *history) awaitRecovery(s *inventory.Shift, result judge.Result, now time.Time) outcome {
-	deadline := h.began.Add(time.Duration(s.Policy.Deadline))
+func awaitRecovery(t *trial.Trial, s *inventory.Shift, result judge.Result, now time.Time) outcome {
+	deadline := t.Opened().Add(time.Duration(s.Policy.Deadline))
 	if now.Before(deadline) {
 		return waitFor(inventory.WaitOutage, "the end of an outage on both sides: "+result.Message, deadline)
 	}
@@ -66,15 +67,15 @@ func (h *history) awaitRecovery(s *inventory.Shift, result judge.Result, now tim
 }
 
 // awaitAnalysis holds a step below 100% until canary analysis passes it.
-func (h *history) awaitAnalysis(s *inventory.Shift, result judge.Result, now time.Time) outcome {
-	if deadline := h.clients.Deadline(s.Policy); now.Before(deadline) {
-		what := fmt.Sprintf("enough requests to compare pool %s, which has had %d", s.Candidate, h.clients.Canary.Requests)
+func awaitAnalysis(clients verdict.Comparison, s *inventory.Shift, result judge.Result, now time.Time) outcome {
+	if deadline := clients.Deadline(s.Policy); now.Before(deadline) {
+		what := fmt.Sprintf("enough requests to compare pool %s, which has had %d", s.Candidate, clients.Canary.Requests)
 		return waitFor(inventory.WaitCanary, what, deadline)
 	}
 
-	failed := outcome{failure: release.DescribeInconclusive(h.clients.History, s.Policy, now) + " (--force skips the analysis)"}
-	others := verdict.Count(h.clients.Stable)
-	areOthersWorse := others.Failures >= verdict.Gross.MinFailures && h.clients.IsStableWorse()
+	failed := outcome{failure: release.DescribeInconclusive(clients.History, s.Policy, now) + " (--force skips the analysis)"}
+	others := verdict.Count(clients.Stable)
+	areOthersWorse := others.Failures >= verdict.Gross.MinFailures && clients.IsStableWorse()
 	if areOthersWorse || result.IsOldBroken {
 		failed.whyStay = fmt.Sprintf("the previous pools fail more requests (%d of %d)", others.Failures, others.Requests)
 	}
@@ -82,7 +83,7 @@ func (h *history) awaitAnalysis(s *inventory.Shift, result judge.Result, now tim
 }
 
 func describeFailure(st *inventory.State, p *inventory.Pool, result judge.Result) string {
-	if result.Basis == inventory.BasisClients && addsAccessRules(st, p) {
+	if result.Basis == inventory.BasisClients && trial.AddsAccessRules(st, p) {
 		return result.Message + "; failures include the requests that its backend.access denied"
 	}
 	return release.DescribeRejection(result)

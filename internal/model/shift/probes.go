@@ -8,17 +8,6 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// probeNeed returns the probes of a step. The previous pools get those of the candidate, so that the results can be compared.
-func (h *history) probeNeed(st *inventory.State, s *inventory.Shift, needsNew bool) probing.Need {
-	previous := othersIn(s.Previous, s)
-	old := healthyServers(withChecksOf(st, s.Candidate, previous), previous...)
-	need := probing.Need{Series: &h.probes, Baseline: old, Old: old, IsWaiting: h.outage != nil}
-	if needsNew || need.IsWaiting {
-		need.New = healthyServers(st, s.Candidate)
-	}
-	return need
-}
-
 // othersIn returns the pools that have one of some weights, without a shift's candidate.
 func othersIn(weights inventory.SplitWeights, s *inventory.Shift) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(weights)), func(pool string) bool { return pool == s.Candidate })
