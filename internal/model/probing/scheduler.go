@@ -44,7 +44,6 @@ type Probe struct {
 // probe or another need can change the result.
 func (s *Scheduler) Start(n Need, now time.Time) (probes []Probe, next time.Time) {
 	s.advance(now)
-	n.Series.needsNew = len(n.New.Droplets) > 0
 	for _, t := range n.turns(now) {
 		if now.Before(t.due) {
 			next = timing.Sooner(next, t.due)

@@ -75,7 +75,6 @@ type Series struct {
 	lastSent   map[string]time.Time // by droplet
 	lastResult map[string]Result    // by droplet
 	owed       int                  // failures of new droplets that no probe of an old one has followed
-	needsNew   bool                 // the last need had a target for New
 }
 
 // tally counts the probes of one side.
@@ -114,9 +113,6 @@ func (s *Series) RenewBudget() {
 func (s *Series) IsOpen(of ...Side) bool {
 	return slices.ContainsFunc(of, func(side Side) bool { return s.bySide[side].open > 0 })
 }
-
-// AwaitsNew reports whether a probe of a new droplet is open, or waits for its turn.
-func (s *Series) AwaitsNew() bool { return s.needsNew || s.IsOpen(Starting, New) }
 
 // AwaitsBaseline reports whether further probes will add to the baseline, if the old side has droplets.
 func (s *Series) AwaitsBaseline(now time.Time) bool {

@@ -162,7 +162,7 @@ func (m *machine) judgeReopened() Decision {
 
 // compareWithRestarted judges the release beside its kept droplets. Those stop as soon as they are down, whatever the cause is.
 func (m *machine) compareWithRestarted() Decision {
-	if !m.Watch.hasBegun() || judge.IsDown(m.Watch.clients.Baseline, m.Now) {
+	if !m.Watch.hasBegun() || judge.IsDown(m.Watch.Clients().Baseline, m.Now) {
 		return Decision{}
 	}
 
@@ -175,7 +175,7 @@ func (m *machine) compareWithRestarted() Decision {
 	}
 
 	// A quiet site needs time to show the difference, and droplets that work cost its clients nothing.
-	until := m.Watch.since.Add(time.Duration(m.policy.MinHealthyTime))
+	until := m.Watch.Began(m.Now).Add(time.Duration(m.policy.MinHealthyTime))
 	if m.hasPassed(until) || m.Rollout.Errors.OldPercent > 0 {
 		return Decision{}
 	}

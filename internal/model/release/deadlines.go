@@ -55,7 +55,7 @@ func (m *machine) dropletDeadlines() (all []time.Time) {
 
 // informedAt returns when the nodes have had time to report the first requests of the new droplets.
 func (m *machine) informedAt() time.Time {
-	return m.Watch.since.Add(m.Watch.rules.MinTime)
+	return m.Watch.Began(m.Now).Add(m.Watch.Rules.MinTime)
 }
 
 // canaryDeadline returns by when a canary must serve.

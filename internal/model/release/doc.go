@@ -23,7 +23,7 @@
 //
 //	judge.go      the one decision about new droplets
 //	health.go     its evidence from boots and health checks; crashes.go stores it
-//	requests.go   its evidence from requests and probes, which watch.go and probes.go collect and responses.go compares
+//	requests.go   its evidence from requests and probes, for which watch.go and probes.go open a trial
 //	readiness.go  the wait for a first probe, during which a new droplet gets no clients
 //	canary.go     its evidence from canary analysis
 //

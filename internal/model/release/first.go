@@ -102,7 +102,7 @@ func (m *machine) correctsFirstRelease() bool {
 	if !replacesFirst || len(m.Pool.RolloutChecks()) == 0 {
 		return false
 	}
-	doOldPass := m.Watch != nil && m.Watch.probes.PassedBefore()
+	doOldPass := m.Watch != nil && m.Watch.Probes().PassedBefore()
 	return !doOldPass
 }
 

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/judge"
+	"github.com/doproxy/doproxy/internal/model/trial"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -122,15 +123,14 @@ func (m *machine) judgeTraffic() Decision {
 
 // judgeFailedAnalysis asks the judge whether a canary that has failed its analysis is bad, which it is not if the old droplets do worse.
 func (m *machine) judgeFailedAnalysis(analysis inventory.Analysis) judge.Result {
-	var e judge.Evidence
-	if m.Watch.hasBegun() {
-		e = m.Watch.evidence()
-	}
-	e.AnalysisFailure = "the canary is worse: " + DescribeAnalysis(analysis)
-
 	rules := guardRules(m.Pool)
 	if m.areMostOldDown() || m.Canary.IsStableWorse() { // they are no way back
 		rules.Role = judge.Reported
 	}
-	return judge.Change(e, rules, m.Now)
+	t := trial.Open(nil, trial.Rollout, "", m.Now) // analysis also runs without the guard
+	if m.Watch.hasBegun() {
+		t = new(*m.Watch.Trial)
+	}
+	t.AnalysisFailure = "the canary is worse: " + DescribeAnalysis(analysis)
+	return t.Judge(rules, m.Now)
 }

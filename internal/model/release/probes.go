@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/doproxy/doproxy/internal/model/judge"
 	"github.com/doproxy/doproxy/internal/model/probing"
+	"github.com/doproxy/doproxy/internal/model/trial"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -16,17 +16,11 @@ func (w *Watch) ProbeNeed(st *inventory.State, p *inventory.Pool, now time.Time)
 	if slices.ContainsFunc(old, isInRotation) { // those that drain may run a release that was superseded
 		old = slices.DeleteFunc(old, func(d *inventory.Droplet) bool { return !isInRotation(d) })
 	}
-	need := probing.Need{
-		Series:    w.series,
-		Baseline:  probing.Target{State: st, Droplets: old},
-		Starting:  probing.Target{State: st, Droplets: w.awaitingProbe(st, p)},
-		IsWaiting: w.isWaitingForProbes(now),
-	}
-	if w.needsProbes(now) {
-		need.New = probing.Target{State: st, Droplets: latest}
-	}
-	need.Old = need.Baseline
-	need.RechecksOld = w.hasBegun() && w.probes.PassedBefore() && isInMigratedGroup(st, p)
+	w.New = probing.Target{State: st, Droplets: latest}
+	w.Old = probing.Target{State: st, Droplets: old}
+	w.Withheld = probing.Target{State: st, Droplets: w.awaitingProbe(st, p)}
+	need := w.Need(now)
+	need.RechecksOld = w.hasBegun() && w.Probes().PassedBefore() && isInMigratedGroup(st, p)
 	return need
 }
 
@@ -39,34 +33,14 @@ func isInMigratedGroup(st *inventory.State, p *inventory.Pool) bool {
 
 // doOnlyOldFail reports whether the old droplets have begun to fail the check that the new ones pass.
 func (w *Watch) doOnlyOldFail() bool {
-	old := w.probes.Old.Since(time.Time{})
+	probes := w.Probes()
+	old := probes.Old.Since(time.Time{})
 	doOldFail := old.Failures >= probing.MaxBaseline && old.Failures == old.Requests
-	doNewPass := len(w.probes.New) > 0 && !hasJustFailed(w.probes.New)
-	return w.probes.PassedBefore() && doOldFail && doNewPass
+	doNewPass := len(probes.New) > 0 && !trial.HasJustFailed(probes.New)
+	return probes.PassedBefore() && doOldFail && doNewPass
 }
 
 func isInRotation(d *inventory.Droplet) bool { return d.Phase == inventory.Serving }
-
-// needsProbes reports whether the new droplets that serve should get another probe.
-func (w *Watch) needsProbes(now time.Time) bool {
-	if !w.hasBegun() {
-		return false
-	}
-	evidence := w.evidence()
-	if len(evidence.Probes.New) == 0 { // a pool that cannot be probed is tried once
-		return !w.hasProbeResult
-	}
-	return w.isInOutage || judge.NeedsProbes(evidence, w.rules, now)
-}
-
-// isWaitingForProbes reports whether the rollout cannot continue without further probes.
-func (w *Watch) isWaitingForProbes(now time.Time) bool {
-	if w.isInOutage || !w.hasProbeResult || now.Sub(w.since) < w.rules.Patience {
-		return true
-	}
-	doesFailureCount := w.probes.PassedBefore() || w.rules.HasChecks
-	return doesFailureCount && hasJustFailed(w.probes.New)
-}
 
 // reachable returns the new and the old droplets that pass the leader's own health check.
 func reachable(st *inventory.State, p *inventory.Pool) (latest, old []*inventory.Droplet) {
@@ -85,14 +59,7 @@ func reachable(st *inventory.State, p *inventory.Pool) (latest, old []*inventory
 	return latest, old
 }
 
-// observeProbes summarizes the probes that have ended, except the failures of droplets that were not ready yet.
-func (w *Watch) observeProbes() {
-	counted := slices.DeleteFunc(slices.Clone(w.series.Results()), w.isExcused)
-	w.probes = w.series.Evidence(counted, w.isEnforced)
-	w.hasProbeResult = slices.ContainsFunc(counted, func(r probing.Result) bool { return r.Side != probing.Old })
-}
-
-func (w *Watch) haveAllProbesFailed() bool { return w.probes.New.Since(time.Time{}).Ratio() == 1 }
+func (w *Watch) haveAllProbesFailed() bool { return w.Probes().New.Since(time.Time{}).Ratio() == 1 }
 
 // enforcedChecks returns which declared checks a rollout must pass even if they failed before it: those that it sets, and
 // all if it has a new image.

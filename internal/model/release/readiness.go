@@ -81,7 +81,6 @@ func (w *Watch) observeStartups(st *inventory.State, p *inventory.Pool, now time
 	maps.DeleteFunc(w.startups, func(name string, _ startup) bool { return st.Droplets.Get(name) == nil })
 
 	r := CurrentRollout(st, p)
-	w.observeProbes()
 	mayWithhold := w.mayWithhold(st, p, now)
 	for _, d := range st.PoolDroplets(p.Name) {
 		_, isKnown := w.startups[d.Name]
@@ -108,7 +107,6 @@ func (w *Watch) observeStartups(st *inventory.State, p *inventory.Pool, now time
 		w.startups[d.Name] = s
 	}
 
-	w.observeProbes()
 	if w.hasStartup(overdue) {
 		w.judgeOverdue(now)
 	}
@@ -116,12 +114,10 @@ func (w *Watch) observeStartups(st *inventory.State, p *inventory.Pool, now time
 
 // judgeOverdue ends the wait of the overdue droplets once there is a result for their probes.
 func (w *Watch) judgeOverdue(now time.Time) {
-	evidence := w.evidence()
-	evidence.Began = w.firstDeadline()
-	rules := w.rules
+	rules := w.Rules
 	rules.Role = judge.Ahead
 	rules.MinTime = 0
-	result := judge.Change(evidence, rules, now)
+	result := w.JudgeSince(w.firstDeadline(), rules, now)
 	if result.Verdict == judge.Pending {
 		return
 	}
@@ -156,9 +152,9 @@ func (w *Watch) mayWithhold(st *inventory.State, p *inventory.Pool, now time.Tim
 		return false
 	case IsInProgress(r) && IsRollback(st, r) && !w.doOldServeWell(r):
 		return false
-	case !w.probes.PassedBefore() && !w.awaitsBaseline(now), judge.IsDown(w.probes.Old, now):
+	case !w.Probes().PassedBefore() && !w.awaitsBaseline(now), judge.IsDown(w.Probes().Old, now):
 		return false
-	case judge.IsDown(w.clients.Baseline, now): // the release may be the fix
+	case judge.IsDown(w.Clients().Baseline, now): // the release may be the fix
 		return false
 	}
 	return w.canCarryLoad(st, p, now)
@@ -167,19 +163,19 @@ func (w *Watch) mayWithhold(st *inventory.State, p *inventory.Pool, now time.Tim
 // doOldServeWell reports whether the release that a rollback replaces fails too few requests to page.
 func (w *Watch) doOldServeWell(r *inventory.Rollout) bool {
 	known := float64(r.Errors.OldPercent) / allFail
-	return max(known, w.clients.Baseline.Since(time.Time{}).Ratio()) < verdict.Health.Ratio
+	return max(known, w.Clients().Baseline.Since(time.Time{}).Ratio()) < verdict.Health.Ratio
 }
 
 // awaitsBaseline reports whether the old droplets may still pass their first probes, as just after a change of leader.
 func (w *Watch) awaitsBaseline(now time.Time) bool {
-	return w.series.IsOpen(probing.Baseline) || now.Sub(w.clients.Since) < firstEvidence
+	return w.IsProbingBaseline() || now.Sub(w.Clients().Since) < firstEvidence
 }
 
 // canCarryLoad reports whether as many droplets work as a pool needs. If it has grown since the watch began, its earlier size is enough
 // until a client fails, because droplets that are not ready would add no capacity.
 func (w *Watch) canCarryLoad(st *inventory.State, p *inventory.Pool, now time.Time) bool {
 	needed := min(p.Desired, st.StableDesired(p))
-	if w.clients.Baseline.Since(now.Add(-firstEvidence)).Failures == 0 {
+	if w.Clients().Baseline.Since(now.Add(-firstEvidence)).Failures == 0 {
 		needed = min(needed, w.size)
 	}
 	return countWorking(st, p) >= max(1, needed)
@@ -210,17 +206,14 @@ func isUpOnLeader(st *inventory.State, d *inventory.Droplet) bool {
 
 // hasPassedProbe reports whether a droplet's last probe has not failed. One that cannot be sent, as in maintenance, withholds nothing.
 func (w *Watch) hasPassedProbe(d *inventory.Droplet, now time.Time) bool {
-	last, hasEnded := w.series.LastResult(d.Name)
-	isUncompared := last.IsClientError() && w.probes.Before.Requests == 0 && w.awaitsBaseline(now)
-	return hasEnded && !isUncompared && !w.series.Excuse(last, w.isEnforced).HasFailed()
+	last := w.LastProbeOf(d.Name)
+	isUncompared := last.IsClientError() && w.Probes().Before.Requests == 0 && w.awaitsBaseline(now)
+	return !last.Ended.IsZero() && !isUncompared && !last.HasFailed()
 }
 
-// isExcused reports whether a probe failed on a droplet that has become ready since, or still may.
-func (w *Watch) isExcused(r probing.Result) bool {
-	if r.Side != probing.Starting || !r.HasFailed() {
-		return false
-	}
-	state := w.startups[r.Droplet].state
+// wasStarting reports whether a droplet has become ready, or still may.
+func (w *Watch) wasStarting(droplet string) bool {
+	state := w.startups[droplet].state
 	return state == awaitingProbe || state == admitted
 }
 
@@ -255,7 +248,7 @@ func (w *Watch) startupDeadlines() (all []time.Time) {
 	}
 	for _, s := range w.startups {
 		if s.state == awaitingProbe {
-			all = append(all, s.deadline, w.clients.Since.Add(firstEvidence))
+			all = append(all, s.deadline, w.Clients().Since.Add(firstEvidence))
 		}
 	}
 	return all
@@ -267,7 +260,7 @@ func (w *Watch) startupFailure() (probing.Result, bool) {
 		return probing.Result{}, false
 	}
 	for name, s := range lists.ByKey(w.startups) {
-		if last, _ := w.series.LastResult(name); s.isWaiting() && last.HasFailed() {
+		if last := w.LastProbeOf(name); s.isWaiting() && last.HasFailed() {
 			return last, true
 		}
 	}

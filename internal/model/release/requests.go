@@ -5,11 +5,12 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/judge"
+	"github.com/doproxy/doproxy/internal/model/trial"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// The rollout guard gives package judge the evidence of a Watch, and translates its result for the state machine.
+// The rollout guard translates the result of a Watch for the state machine.
 
 const (
 	// firstEvidence is how long the nodes take to report the first requests.
@@ -67,18 +68,11 @@ func (m *machine) judgeRequests() Decision {
 
 	decision := m.judgeServing()
 	outage := m.Rollout.Outage
-	isInOutage := outage != nil && Reason(outage.Reason) != Unhealthy
-	isUninformed := !m.hasPassed(m.informedAt()) || w.evidence().IsProbing
-	mayStillFail := w.isFailing() && (decision.Verdict == Pending || decision.AreOldBroken)
 	mayBlame := !m.IsFrozen && m.isAnyNewUp() // judgeHealth decides about droplets that are down
 	switch {
+	case decision.Verdict == Outage && outage != nil && Reason(outage.Reason).IsOfGuard():
+		return Decision{Verdict: Outage, Reason: Reason(outage.Reason), Message: outage.Message, Log: decision.Log}
 	case decision.isFailing() && !mayBlame:
-		return Decision{Verdict: Pending}
-	case decision.isFailing():
-		return decision
-	case isInOutage && (isUninformed || mayStillFail): // as for a new leader, which has little evidence yet
-		return Decision{Verdict: Outage, Reason: Reason(outage.Reason), Message: outage.Message}
-	case outage != nil: // the watch starts again after an outage
 		return Decision{Verdict: Pending}
 	}
 	return decision
@@ -86,7 +80,7 @@ func (m *machine) judgeRequests() Decision {
 
 // judgeServing asks the judge about new droplets that serve. Without an old droplet beside them, only kept ones are a way back.
 func (m *machine) judgeServing() Decision {
-	rules := m.Watch.rules
+	rules := m.Watch.Rules
 	rules.IsRepair = m.isRollingBack() || m.redeploysStable()
 	if rules.IsRepair {
 		rules.FirstClientTime = 0
@@ -94,13 +88,9 @@ func (m *machine) judgeServing() Decision {
 	if m.isRollingBack() || !m.isAnyOldUp() {
 		rules.Role = judge.Reported
 	}
-	evidence := m.Watch.evidence()
-	if m.isRollingBack() {
-		evidence.Rollback = new(m.Rollout.Errors)
-	}
-	result := judge.Change(evidence, rules, m.Now)
+	result := m.Watch.Judge(rules, m.Now)
 
-	if rules.Role == judge.Reported && !rules.IsRepair && !m.IsFrozen {
+	if m.Rollout.Outage == nil && rules.Role == judge.Reported && !rules.IsRepair && !m.IsFrozen {
 		if withKept, doesDiffer := m.judgeWayBack(result); doesDiffer {
 			return withKept
 		}
@@ -136,7 +126,7 @@ func (w *Watch) decisionOf(r judge.Result) Decision {
 
 // hint returns what to add to a rejection, or "".
 func (w *Watch) hint(basis inventory.Basis) string {
-	if basis == inventory.BasisChecks && w.probes.Before.Failures > 0 && !w.probes.PassedBefore() {
+	if basis == inventory.BasisChecks && w.Probes().Before.Failures > 0 && !w.Probes().PassedBefore() {
 		return "; the old droplets fail a check too, so correct rollout.checks if it is wrong"
 	}
 	return w.startupHint()
@@ -165,7 +155,7 @@ func SuspectRequests(st *inventory.State, r *inventory.Rollout, sample inventory
 	if !IsInProgress(r) || !r.Proven.IsZero() || IsRollback(st, r) {
 		return 0
 	}
-	totals := splitSample(st, r, sample).Generations[newKey]
+	totals, _ := trial.SplitGenerations(sample, isNewSample(st, r))
 	servesOld := slices.ContainsFunc(st.PoolDroplets(r.Pool), func(d *inventory.Droplet) bool {
 		return d.Phase == inventory.Serving && !IsNew(st, r, d)
 	})

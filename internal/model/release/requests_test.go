@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/doproxy/doproxy/internal/model/judge"
 	"github.com/doproxy/doproxy/internal/model/probing"
+	"github.com/doproxy/doproxy/internal/model/trial"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -92,29 +92,21 @@ func newModelProber(droplets int) *modelProber {
 
 // step starts the probes that are due, and ends those whose time is over.
 func (p *modelProber) step(w *Watch, now time.Time, respond func(droplet int) (took time.Duration, failure error)) {
-	need := probing.Need{Series: w.series, Baseline: p.old, Old: p.old, IsWaiting: w.isWaitingForProbes(now)}
-	if w.needsProbes(now) {
-		need.New = p.latest
-	}
-	due, next := p.scheduler.Start(need, now)
+	w.New, w.Old = p.latest, p.old
+	due, next := p.scheduler.Start(w.Need(now), now)
 	p.next = next
 	for _, probe := range due {
 		took, failure := respond(int(probe.Droplet.ID))
 		p.open = append(p.open, openProbe{probe, probing.Result{Sent: now, Ended: now.Add(took), IsKnown: true, Failure: failure}})
 	}
 
-	hasEnded := false
 	p.open = slices.DeleteFunc(p.open, func(o openProbe) bool {
 		if o.result.Ended.After(now) {
 			return false
 		}
 		p.scheduler.End(o.probe, o.result)
-		hasEnded = true
 		return true
 	})
-	if hasEnded {
-		w.observeProbes()
-	}
 }
 
 // isRejected runs one rollout through the guard, with Poisson arrivals and round robin. Odd droplets are new.
@@ -133,8 +125,7 @@ func isRejected(random *rand.Rand, perSecond float64, droplets []modelDroplet) b
 		}
 		hasSample := at%AnalysisInterval == phase
 		if hasSample {
-			w.clients.Baseline, w.clients.Subject = w.clients.Baseline.Add(now, counts[0]), w.clients.Subject.Add(now, counts[1])
-			counts = [2]verdict.Counts{}
+			observe(w, now, counts)
 		}
 		isProbeDue := !prober.next.IsZero() && !now.Before(prober.next)
 		if at > 0 && !hasSample && !isProbeDue {
@@ -146,7 +137,7 @@ func isRejected(random *rand.Rand, perSecond float64, droplets []modelDroplet) b
 			}
 			return 0, nil
 		})
-		decision := w.decisionOf(judge.Change(w.evidence(), w.rules, now))
+		decision := w.decisionOf(w.Judge(w.Rules, now))
 		if decision.Verdict == Bad {
 			return true
 		}
@@ -160,7 +151,22 @@ var modelRates = []float64{0, 0.2, 10, 1000}
 // newWatch returns a watch whose new droplets have just begun to serve.
 func newWatch(start time.Time) *Watch {
 	pool := inventory.Pool{PoolSpec: inventory.PoolSpec{Rollout: &inventory.RolloutPolicy{MaxErrorRate: "25%"}}}
-	return &Watch{since: start, clients: verdict.Begin(start, newKey), series: new(probing.Series), rules: guardRules(&pool)}
+	w := &Watch{Trial: trial.Open(nil, trial.Rollout, "", start)}
+	w.Rules = guardRules(&pool)
+	w.Start(start, 0)
+	observe(w, start.Add(-time.Second), [2]verdict.Counts{})
+	return w
+}
+
+// observe gives a watch a node's totals for the old and the new droplets.
+func observe(w *Watch, now time.Time, totals [2]verdict.Counts) {
+	generations := map[int64]inventory.GenerationSample{}
+	for i, c := range totals {
+		generations[int64(i)] = inventory.GenerationSample{Requests: c.Requests, ServerErrors: c.Failures}
+	}
+	var st inventory.State
+	st.Samples.Set("lb-1", &inventory.Samples{Pools: map[string]inventory.PoolSample{"web": {Time: now, Generations: generations}}})
+	w.Trial.Observe(trial.ByGeneration(&st, "web", func(generation int64) bool { return generation == 1 }), now)
 }
 
 func (m errorModel) countRejected(perSecond float64, rollouts int) (rejected int) {
@@ -210,14 +216,14 @@ func TestGuardRejectsStalledResponses(t *testing.T) {
 	prober := newModelProber(4)
 	for at := time.Duration(0); at < 2*timeout; at += AnalysisInterval {
 		now := start.Add(at)
-		w.clients.Subject = w.clients.Subject.Add(now, verdict.Counts{Requests: 100})
+		observe(w, now, [2]verdict.Counts{1: {Requests: 100 * int64(at/AnalysisInterval)}})
 		prober.step(w, now, func(droplet int) (time.Duration, error) {
 			if droplet%2 == 1 {
 				return timeout, verdict.ErrStalled
 			}
 			return 0, nil
 		})
-		decision := w.decisionOf(judge.Change(w.evidence(), w.rules, now))
+		decision := w.decisionOf(w.Judge(w.Rules, now))
 		if decision.Verdict == Bad {
 			return
 		}

@@ -15,7 +15,7 @@ func (m *machine) recordErrors() {
 	if m.Watch == nil || m.IsFrozen {
 		return
 	}
-	next := judge.UpdateErrors(m.Rollout.Errors, m.Watch.evidence())
+	next := judge.UpdateErrors(m.Rollout.Errors, m.Watch.Evidence(m.Now))
 	haveOldLeftDown := m.Rollout.Errors.OldPercent == allFail && !m.servesOld()
 	areOldDown := m.areMostOldDown() || m.Watch.doOnlyOldFail() // they may get no requests that could fail
 	if haveOldLeftDown || (areOldDown && m.isAnyNewUp()) {

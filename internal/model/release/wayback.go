@@ -5,9 +5,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/judge"
-	"github.com/doproxy/doproxy/internal/model/probing"
 	"github.com/doproxy/doproxy/internal/model/timing"
-	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -26,7 +24,7 @@ func (m *machine) judgeWayBack(alone judge.Result) (Decision, bool) {
 		return Decision{}, false
 	}
 
-	result := m.Watch.judgeAgainstBefore(m.Now)
+	result := m.Watch.JudgeAgainstBefore(m.Now)
 	switch {
 	case result.Verdict == judge.Bad, alone.Failing == judge.Down:
 		return m.awaitRestart(d), true
@@ -34,20 +32,6 @@ func (m *machine) judgeWayBack(alone judge.Result) (Decision, bool) {
 		return m.Watch.decisionOf(result), true
 	}
 	return Decision{}, false
-}
-
-// judgeAgainstBefore compares the new droplets' clients with those that the old droplets had. Probes would have no other side.
-func (w *Watch) judgeAgainstBefore(now time.Time) judge.Result {
-	evidence := w.evidence()
-	evidence.Old = judge.Side{}
-	evidence.Probes = probing.Evidence{}
-	evidence.New.Abandoned = 0 // they would add up on any site with long polls; the judge compares their share instead
-	evidence.Before.Abandoned = w.clients.Stable.Abandoned
-	evidence.Before.Clients = evidence.Before.Clients.Add(verdict.Count(w.clients.Stable))
-	evidence.Before.Clients.Requests += evidence.Before.Abandoned
-	rules := w.rules
-	rules.Role = judge.Instead
-	return judge.Change(evidence, rules, now)
 }
 
 // findWayBack returns a selected droplet that the rollout still waits for.

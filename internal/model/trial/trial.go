@@ -79,11 +79,11 @@ func Open(known *Trial, kind Kind, subject string, now time.Time) *Trial {
 	return &Trial{kind: kind, subject: subject, opened: now, clients: verdict.Begin(now, newKey)}
 }
 
+// Subject returns what identifies the change.
+func (t *Trial) Subject() string { return t.subject }
+
 // Follow makes the trial that of another subject with the same old side, whose baseline it keeps.
 func (t *Trial) Follow(subject string, now time.Time) {
-	if t.subject == subject {
-		return
-	}
 	t.subject = subject
 	t.restart(now)
 	t.probes.RenewBudget()
