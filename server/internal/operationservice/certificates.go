@@ -22,8 +22,8 @@ import (
 // rejectionGrace is how long a node must report an error for a custom certificate. The first report may be about the previous one.
 const rejectionGrace = 10 * time.Second
 
-// certificateOperationOf returns the operation of a host that is configured, or whose certificate an operator has changed.
-func (s *Service) certificateOperationOf(ctx context.Context, host string) (operation, error) {
+// certificateWaits returns the waits of a host that is configured, or whose certificate an operator has changed.
+func (s *Service) certificateWaits(ctx context.Context, host string) (waits, error) {
 	st, err := s.Store.State()
 	if err != nil {
 		return nil, err
@@ -33,36 +33,39 @@ func (s *Service) certificateOperationOf(ctx context.Context, host string) (oper
 		return nil, &api.Error{Code: codes.NotFound, Reason: api.ReasonCertificateNotFound, Missing: []string{"siteCertificates/" + host},
 			Message: fmt.Sprintf("no certificate is ordered for %q: see `doproxy https list`, or add the name to ingress.https.names", host)}
 	}
-	return certificateOperation(host, hostcert.New), nil
+	return waits{&certificateWait{host: host, tables: hostcert.New}}, nil
 }
 
-// certificateOperation waits until all nodes have a host's certificate. tables is hostcert.New, or a cache of it.
-func certificateOperation(host string, tables func(*inventory.State, time.Time) *hostcert.Table) operation {
-	var failAt time.Time // zero while no node reports an error
-	return func(st *inventory.State, now time.Time) (m *pb.Operation, next time.Time, err error) {
-		hosts := tables(st, now)
-		c := view.SiteCertificate(st, host, hosts)
-		m = &pb.Operation{Target: "siteCertificates/" + host, Title: "Getting a certificate for " + host, State: pb.Operation_STATE_RUNNING,
-			Conditions: api.ConditionsToProto(condition.OfCertificate(st, ""))}
-		stored := st.SiteCertificates.Get(host)
-		if hostcert.IsRetired(stored) && !hosts.IsOrdered(host) {
-			return m, next, awaitDependents(m, st, hosts, host)
-		}
-		if stored.IsCustom() || stored.IsTombstone() && (c.CoveredBy != "" || !hosts.IsConfigured(host)) {
-			isRejected, err := awaitCustomChange(m, st, stored, now)
-			switch {
-			case !isRejected:
-				failAt = time.Time{}
-			case failAt.IsZero():
-				failAt = now.Add(rejectionGrace)
-			case !now.Before(failAt):
-				err = api.OperationStopped(m.Target, "the certificate of "+host+" is stored, but "+m.Message,
-					"replace it with `doproxy https add`; until then, the node serves the last one that it accepted")
-			}
-			return m, failAt, err
-		}
-		return m, next, awaitOrder(m, st, c, now)
+// certificateWait waits until all nodes have a host's certificate.
+type certificateWait struct {
+	host   string
+	tables func(*inventory.State, time.Time) *hostcert.Table // hostcert.New, or a cache of it
+	failAt time.Time                                         // zero while no node reports an error
+}
+
+func (w *certificateWait) evaluate(st *inventory.State, _ status, now time.Time) status {
+	hosts := w.tables(st, now)
+	c := view.SiteCertificate(st, w.host, hosts)
+	m := &pb.Operation{Target: "siteCertificates/" + w.host, Title: "Getting a certificate for " + w.host,
+		State: pb.Operation_STATE_RUNNING, Conditions: api.ConditionsToProto(condition.OfCertificate(st, ""))}
+	stored := st.SiteCertificates.Get(w.host)
+	if hostcert.IsRetired(stored) && !hosts.IsOrdered(w.host) {
+		return status{op: m, err: awaitDependents(m, st, hosts, w.host)}
 	}
+	if stored.IsCustom() || stored.IsTombstone() && (c.CoveredBy != "" || !hosts.IsConfigured(w.host)) {
+		isRejected, err := awaitCustomChange(m, st, stored, now)
+		switch {
+		case !isRejected:
+			w.failAt = time.Time{}
+		case w.failAt.IsZero():
+			w.failAt = now.Add(rejectionGrace)
+		case !now.Before(w.failAt):
+			err = api.OperationStopped(m.Target, "the certificate of "+w.host+" is stored, but "+m.Message,
+				"replace it with `doproxy https add`; until then, the node serves the last one that it accepted")
+		}
+		return status{op: m, next: w.failAt, err: err}
+	}
+	return status{op: m, err: awaitOrder(m, st, c, now)}
 }
 
 // awaitOrder describes the order of an automatic certificate. It fails if the order cannot proceed.

@@ -58,7 +58,7 @@ type tracker struct {
 	s      *Service
 	stored record
 	// waits has the state of the steps that have begun. Another tracker may have inserted other steps, so an index is no key.
-	waits map[stepKey]operation
+	waits map[stepKey]waits
 }
 
 type stepKey struct {
@@ -67,7 +67,7 @@ type stepKey struct {
 	subject string
 }
 
-func (s *Service) newTracker() *tracker { return &tracker{s: s, waits: map[stepKey]operation{}} }
+func (s *Service) newTracker() *tracker { return &tracker{s: s, waits: map[stepKey]waits{}} }
 
 // advance is how far a change has come in one state.
 type advance struct {
@@ -113,9 +113,9 @@ func (t *tracker) evaluateStep(st *inventory.State, index int, step change.Step,
 ) {
 	key := stepKey{index, step.Kind, step.Subject}
 	if t.waits[key] == nil {
-		t.waits[key] = withEnding(step, t.s.stepOperation(step, t.stored.Mod))
+		t.waits[key] = append(t.s.stepWaits(step, t.stored.Mod), &ending{step: step})
 	}
-	m, next, err = t.waits[key](st, now)
+	m, next, err = t.waits[key].progress(st, now)
 	m = proto.CloneOf(m)
 
 	switch end := t.stored.Created.Add(maxWait); {

@@ -30,7 +30,7 @@ func (w *changeWatch) again(ctx context.Context, name string) (operation, error)
 	}
 
 	index := w.step - 1
-	var wait operation = func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
+	var judge operation = func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
 		step := w.stored.steps[index]
 		m, next, _, err := w.evaluateStep(st, index, step, now)
 		if err == nil && m.GetState() == pb.Operation_STATE_SUCCEEDED {
@@ -42,7 +42,7 @@ func (w *changeWatch) again(ctx context.Context, name string) (operation, error)
 		if len(stored.Scope) > 0 { // as for the stored result
 			st = st.OfPools(stored.Scope)
 		}
-		return wait.at(name, st, now)
+		return waits{judge}.at(name, st, now)
 	}, nil
 }
 

@@ -12,46 +12,42 @@ import (
 	"github.com/doproxy/doproxy/server/internal/view"
 )
 
-// withCheckRun prolongs the wait of a step until the leader has run the pool's pending checks.
-func withCheckRun(step change.Step, inner operation) operation {
-	if !step.AwaitsChecks {
-		return inner
-	}
-	var start time.Time
-	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
-		p := st.Pools.Get(step.Pool)
-		isDue := p != nil && release.IsCheckRunDue(st, p)
-		if isDue && !start.IsZero() { // inner would wait again whenever the leader writes the pool
-			return describeCheckWait(p, start, now)
-		}
+// checkRunWait waits until the leader has run a pool's pending checks.
+type checkRunWait struct {
+	pool  string
+	start time.Time
+}
 
-		m, next, err := inner(st, now)
-		switch {
-		case err != nil, m.GetState() != pb.Operation_STATE_SUCCEEDED:
-			return m, next, err
-		case p == nil, p.CheckRun == nil: // another change has replaced the checks
-			return m, next, nil
-		case isDue:
-			start = cmp.Or(start, now)
-			return describeCheckWait(p, start, now)
-		}
-		describeCheckResult(m, p)
-		return m, next, nil
+func (w *checkRunWait) isHolding(st *inventory.State) bool {
+	p := st.Pools.Get(w.pool)
+	return !w.start.IsZero() && p != nil && release.IsCheckRunDue(st, p)
+}
+
+func (w *checkRunWait) evaluate(st *inventory.State, prior status, now time.Time) status {
+	p := st.Pools.Get(w.pool)
+	if p == nil || p.CheckRun == nil { // another change has replaced the checks
+		return prior
 	}
+	if release.IsCheckRunDue(st, p) {
+		w.start = cmp.Or(w.start, now)
+		return describeCheckWait(p, w.start, now)
+	}
+	describeCheckResult(prior.op, p)
+	return prior
 }
 
 // describeCheckWait returns the operation of checks whose result has been awaited since start. Each new leader begins again, so it stalls
 // only long after the end that it announces.
-func describeCheckWait(p *inventory.Pool, start, now time.Time) (*pb.Operation, time.Time, error) {
+func describeCheckWait(p *inventory.Pool, start, now time.Time) status {
 	m := inProgress(api.PoolName(p.Name), "Running the checks of "+p.Name)
 	m.Message = "checking its serving droplets"
 	end := start.Add(release.CheckRunTime(p))
 	m.Wait = awaitEvidence("the declared checks to pass", end)
 
 	if stall := end.Add(time.Duration(p.RolloutWithDefaults().HealthyDeadline)); now.Before(stall) {
-		return m, stall, nil
+		return status{op: m, next: stall}
 	}
-	return m, time.Time{}, api.OperationStalled("the leader has not run the checks of pool "+p.Name, "see `doproxy status`")
+	return status{op: m, err: api.OperationStalled("the leader has not run the checks of pool "+p.Name, "see `doproxy status`")}
 }
 
 // describeCheckResult adds the result of a pool's CheckRun to an operation that has succeeded otherwise.

@@ -8,51 +8,50 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/inventory"
-	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/progress"
 )
 
-// dropletsOperation follows the droplets in the stored result of a create or delete request. It returns nil for any other result.
-func (s *Service) dropletsOperation(result json.RawMessage) operation {
+// dropletWaits follows the droplets in the stored result of a create or delete request. It returns nil for any other result.
+func (s *Service) dropletWaits(result json.RawMessage) waits {
 	var made progress.Creation
 	if json.Unmarshal(result, &made) == nil && made.Count > 0 {
-		f := progress.CreateFollower{Creation: made, ActiveRollout: s.Views.ActiveRollout}
-		return func(st *inventory.State, _ time.Time) (m *pb.Operation, next time.Time, err error) {
-			if f.Last, err = f.Progress(st); f.Last != nil {
-				m = api.CreateOperation(f.Last)
-			}
-			return m, next, err
-		}
+		return waits{createWait{&progress.CreateFollower{Creation: made, ActiveRollout: s.Views.ActiveRollout}}}
 	}
-
 	var gone progress.Deletion
-	if json.Unmarshal(result, &gone) != nil || len(gone.Droplets) == 0 {
-		return nil
+	if json.Unmarshal(result, &gone) == nil && len(gone.Droplets) > 0 {
+		return waits{deleteWait{progress.NewDeleteFollower(gone)}, newKilledWorkers(gone.Pools()...)}
 	}
-	f := progress.NewDeleteFollower(gone)
-	return withKilledWorkers(func(st *inventory.State, _ time.Time) (m *pb.Operation, next time.Time, err error) {
-		if f.Last = f.Progress(st); !f.Last.Done {
-			err = f.CheckRejected(st)
-		}
-		return api.DeleteOperation(f.Last), next, err
-	}, gone.Pools()...)
+	return nil
 }
 
-// dropletsStep is dropletsOperation, but fails if the pool has kept surplus droplets instead of creating the requested ones.
-func (s *Service) dropletsStep(step change.Step) operation {
-	droplets := s.dropletsOperation(step.Data)
-	switch {
-	case droplets == nil:
-		return constant(nil, nil)
-	case step.Kind == change.Delete:
-		return droplets
+// createWait waits until the requested droplets serve.
+type createWait struct{ follower *progress.CreateFollower }
+
+func (w createWait) evaluate(st *inventory.State, _ status, _ time.Time) (s status) {
+	if w.follower.Last, s.err = w.follower.Progress(st); w.follower.Last != nil {
+		s.op = api.CreateOperation(w.follower.Last)
 	}
-	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
-		m, next, err := droplets(st, now)
-		if p := m.GetProgress(); p.GetDone() && p.GetServing() < p.GetTotal() {
-			err = change.Failed(fmt.Sprintf("%d of %d droplets were not created: the pool keeps its surplus droplets instead",
-				p.GetTotal()-p.GetServing(), p.GetTotal()), "see `doproxy status`")
-		}
-		return m, next, err
+	return s
+}
+
+// deleteWait waits until the requested droplets are gone.
+type deleteWait struct{ follower *progress.DeleteFollower }
+
+func (w deleteWait) evaluate(st *inventory.State, _ status, _ time.Time) (s status) {
+	if w.follower.Last = w.follower.Progress(st); !w.follower.Last.Done {
+		s.err = w.follower.CheckRejected(st)
 	}
+	s.op = api.DeleteOperation(w.follower.Last)
+	return s
+}
+
+// allCreated fails if the pool has kept surplus droplets instead of creating the requested ones.
+type allCreated struct{ eager }
+
+func (allCreated) evaluate(_ *inventory.State, prior status, _ time.Time) status {
+	if p := prior.op.GetProgress(); p.GetDone() && p.GetServing() < p.GetTotal() {
+		prior.err = change.Failed(fmt.Sprintf("%d of %d droplets were not created: the pool keeps its surplus droplets instead",
+			p.GetTotal()-p.GetServing(), p.GetTotal()), "see `doproxy status`")
+	}
+	return prior
 }

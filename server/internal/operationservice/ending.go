@@ -15,8 +15,10 @@ import (
 	"github.com/doproxy/doproxy/server/internal/view"
 )
 
-// ending decides whether a wait that is over may report success. The waits only collect evidence.
+// ending is the last wait of every step, and fails it if it leaves a pool failing. It undoes nothing. The others only collect evidence.
 type ending struct {
+	eager
+
 	step change.Step
 	// wasFollowed means that the watcher has seen the work in progress, and so gets its verdict as it was.
 	wasFollowed bool
@@ -24,17 +26,12 @@ type ending struct {
 	doubtedSince time.Time
 }
 
-// withEnding fails the wait of a step if it leaves a pool failing. It undoes nothing.
-func withEnding(step change.Step, inner operation) operation {
-	e := &ending{step: step}
-	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
-		m, next, err := inner(st, now)
-		if err != nil || m.GetState() != pb.Operation_STATE_SUCCEEDED {
-			e.follow(st)
-			return m, next, err
-		}
-		return e.conclude(m, st, now)
+func (e *ending) evaluate(st *inventory.State, prior status, now time.Time) status {
+	if !prior.hasSucceeded() {
+		e.follow(st)
+		return prior
 	}
+	return e.conclude(prior.op, st, now)
 }
 
 // follow records that the work is in progress. A rollout that a collapse has reopened ends with its first verdict, so the reports decide.
@@ -45,29 +42,24 @@ func (e *ending) follow(st *inventory.State) {
 	}
 }
 
-// withReleaseEnding is withEnding for a watch of a pool's release that is no step of a change.
-func withReleaseEnding(pool string, inner operation) operation {
-	return withEnding(change.Step{Kind: change.Rollout, Pool: pool, Subject: pool}, inner)
-}
-
 // conclude returns the result of an operation that has succeeded otherwise.
-func (e *ending) conclude(m *pb.Operation, st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
+func (e *ending) conclude(m *pb.Operation, st *inventory.State, now time.Time) status {
 	if m.GetRollout().GetRollout().GetState() == string(release.Replaced) { // it has its pastResult
-		return m, time.Time{}, nil
+		return status{op: m}
 	}
 	for _, evidence := range m.GetEvidence() {
 		if p := st.Pools.Get(evidence.GetPool()); p != nil && e.isFailedBy(evidence, st, p, now) {
-			return m, time.Time{}, e.failingError(st, p, evidence, now)
+			return status{op: m, err: e.failingError(st, p, evidence, now)}
 		}
 	}
 
 	p := st.Pools.Get(cmp.Or(e.step.Subject, e.step.Pool))
 	if p == nil || !e.restsOnReports(m, st) {
-		return m, time.Time{}, nil
+		return status{op: m}
 	}
 	failure := view.KnownFailure(st, p, *e.step.Before, now)
 	if failure == nil {
-		return m, time.Time{}, nil
+		return status{op: m}
 	}
 
 	// The nodes' reports may be from before the change. A Verdict follows none.
@@ -76,15 +68,15 @@ func (e *ending) conclude(m *pb.Operation, st *inventory.State, now time.Time) (
 		checking := inProgress(api.PoolName(p.Name), "Checking the requests of "+p.Name)
 		checking.Message = "checking whether it still fails"
 		checking.Wait = awaitEvidence("the pool to recover", end)
-		return checking, end, nil
+		return status{op: checking, next: end}
 	}
 
 	m.Evidence = change.MergeEvidence(m.GetEvidence(), []*pb.Evidence{failure})
 	if e.step.Before.IsAccepted {
 		m.Outcome = api.OutcomeAlreadyFailing
-		return m, time.Time{}, nil
+		return status{op: m}
 	}
-	return m, time.Time{}, e.failingError(st, p, failure, now)
+	return status{op: m, err: e.failingError(st, p, failure, now)}
 }
 
 // isFailedBy reports whether the step's own evidence about a pool fails it.

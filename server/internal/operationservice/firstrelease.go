@@ -14,44 +14,36 @@ import (
 	"github.com/doproxy/doproxy/server/internal/view"
 )
 
-// withFirstRelease prolongs the wait of a step that awaits the verdict on a first release.
-func withFirstRelease(step change.Step, inner operation) operation {
-	if !step.AwaitsFirstRelease {
-		return inner
-	}
-	return awaitFirstRelease(step.Pool, inner)
+// firstReleaseWait waits until the leader has judged a pool's first release.
+type firstReleaseWait struct {
+	pool  string
+	start time.Time
 }
 
-// awaitFirstRelease prolongs an operation until the leader has judged a pool's first release.
-func awaitFirstRelease(pool string, inner operation) operation {
-	var start time.Time
-	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
-		p := st.Pools.Get(pool)
-		isBeingJudged := p != nil && release.IsFirstDue(st, p)
-		if hasBegunToWait := !start.IsZero(); hasBegunToWait && isBeingJudged {
-			return describeFirstWait(p, start, now) // inner would wait again whenever the leader writes the pool
-		}
+func (w *firstReleaseWait) isHolding(st *inventory.State) bool {
+	p := st.Pools.Get(w.pool)
+	return !w.start.IsZero() && p != nil && release.IsFirstDue(st, p)
+}
 
-		m, next, err := inner(st, now)
-		if err != nil || m.GetState() != pb.Operation_STATE_SUCCEEDED || p == nil {
-			return m, next, err
-		}
-		if !release.IsFirstPending(p) {
-			describeFirstResult(m, st, p)
-			return m, next, nil
-		}
-
-		if !release.IsFirstDue(st, p) { // as in a pause, or at zero
-			return m, next, nil
-		}
-		start = cmp.Or(start, now)
-		return describeFirstWait(p, start, now)
+func (w *firstReleaseWait) evaluate(st *inventory.State, prior status, now time.Time) status {
+	p := st.Pools.Get(w.pool)
+	if p == nil {
+		return prior
 	}
+	if !release.IsFirstPending(p) {
+		describeFirstResult(prior.op, st, p)
+		return prior
+	}
+	if !release.IsFirstDue(st, p) { // as in a pause, or at zero
+		return prior
+	}
+	w.start = cmp.Or(w.start, now)
+	return describeFirstWait(p, w.start, now)
 }
 
 // describeFirstWait returns the operation of a first release whose verdict has been awaited since start. Each new leader begins again,
 // so the wait has a deadline of its own.
-func describeFirstWait(p *inventory.Pool, start, now time.Time) (*pb.Operation, time.Time, error) {
+func describeFirstWait(p *inventory.Pool, start, now time.Time) status {
 	m := inProgress(api.PoolName(p.Name), "Checking the first release of "+p.Name)
 	m.Message = "checking that its requests succeed"
 	if first := p.FirstRelease; first.WaitsFor != "" {
@@ -60,9 +52,9 @@ func describeFirstWait(p *inventory.Pool, start, now time.Time) (*pb.Operation, 
 
 	end := start.Add(time.Duration(p.RolloutWithDefaults().HealthyDeadline) + verdict.MaxProbeTime)
 	if now.Before(end) {
-		return m, end, nil
+		return status{op: m, next: end}
 	}
-	return m, time.Time{}, api.OperationStalled("the leader has not judged the first release of pool "+p.Name, "see `doproxy status`")
+	return status{op: m, err: api.OperationStalled("the leader has not judged the first release of pool "+p.Name, "see `doproxy status`")}
 }
 
 // describeFirstResult adds the verdict on a first release, if there is one, to an operation that has succeeded otherwise.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -90,7 +89,7 @@ func (s *Service) WatchRelease(ctx context.Context, pool string, generation int6
 		return err
 	}
 	own := progress.RolloutFollower{Store: s.Store, Views: s.Views, Pool: pool, Generation: generation}
-	group := withReleaseEnding(pool, s.releaseOperation(pool, generation, s.awaitFirstContainer))
+	group := s.releaseWaits(pool, generation, untilFirstContainer)
 	var last *pb.WatchRolloutResponse
 	return s.Store.FollowUntil(ctx, func(*inventory.State) (next time.Time, done bool, err error) {
 		st, err := s.Store.State()
@@ -115,16 +114,4 @@ func (s *Service) WatchRelease(ctx context.Context, pool string, generation int6
 		}
 		return next, op.GetState() == pb.Operation_STATE_SUCCEEDED, err
 	})
-}
-
-// awaitFirstContainer is awaitSize while no container serves, because until then a release with nothing to replace may still fail.
-func (s *Service) awaitFirstContainer(pool string) operation {
-	size := s.awaitSize(pool)
-	isServing := func(d *inventory.Droplet) bool { return d.Phase == inventory.Serving }
-	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
-		if st.Pools.Get(pool).Template.Container == nil || slices.ContainsFunc(st.PoolDroplets(pool), isServing) {
-			return nil, time.Time{}, nil
-		}
-		return size(st, now)
-	}
 }

@@ -21,9 +21,9 @@ import (
 // eventDelay is how long after a rejected import its event may be recorded.
 const eventDelay = 10 * time.Second
 
-// importWait follows an import. Its items are the droplets that do not serve: running, failed, or waiting for a confirmation.
+// importWait waits until each droplet serves, or has left the pool and its pending imports. Its items are the droplets that do not serve:
+// running, failed, or waiting for a confirmation.
 type importWait struct {
-	s    *Service
 	step change.Step
 	// begun is the revision of the request. Earlier events are about other imports.
 	begun inventory.Revision
@@ -33,40 +33,33 @@ type importWait struct {
 	end time.Time
 }
 
-// importStep waits until each droplet serves, or has left the pool and its pending imports.
-func (s *Service) importStep(step change.Step, begun inventory.Revision) operation {
-	return (&importWait{s: s, step: step, begun: begun, rejections: map[int64]*api.Error{}}).progress
-}
-
-func (w *importWait) progress(st *inventory.State, now time.Time) (m *pb.Operation, next time.Time, err error) {
-	p, err := w.s.Store.FindPool(st, w.step.Pool, "")
-	if err != nil {
-		return nil, next, err
-	}
+func (w *importWait) evaluate(st *inventory.State, _ status, now time.Time) status {
+	p := st.Pools.Get(w.step.Pool)
 	w.collectRejections(st)
 	pending, lost := importProgress(st, p, w.step.IDs)
 
-	m = inProgress(api.PoolName(p.Name), "Importing droplets into "+p.Name)
+	m := inProgress(api.PoolName(p.Name), "Importing droplets into "+p.Name)
 	m.Message = fmt.Sprintf("serving %d/%d", len(w.step.IDs)-len(pending)-len(lost), len(w.step.IDs))
 	m.Conditions = importBlockers(st, p.Name)
 	if len(pending)+len(lost) == 0 {
 		m.State = pb.Operation_STATE_SUCCEEDED
-		return m, next, nil
+		return status{op: m}
 	}
 
+	result := status{op: m}
 	if len(pending) == 0 {
 		w.end = cmp.Or(w.end, now.Add(eventDelay))
 		lacksEvent := slices.ContainsFunc(lost, func(id int64) bool { return w.rejections[id] == nil })
 		if lacksEvent && now.Before(w.end) {
-			next = w.end
+			result.next = w.end
 		} else {
-			err = w.fail(lost)
+			result.err = w.fail(lost)
 		}
 	}
 	for _, id := range slices.Concat(pending, lost) {
 		m.Items = append(m.Items, importItem(id, w.rejections[id]))
 	}
-	return m, next, err
+	return result
 }
 
 // importProgress returns the droplets that may still begin to serve, and those that cannot.

@@ -33,9 +33,9 @@ import (
 // explains why it cannot complete. It is stateful, so each watcher needs its own.
 type operation func(st *inventory.State, now time.Time) (m *pb.Operation, next time.Time, err error)
 
-// at evaluates the operation and fills in its name, outcome and error. The message is nil if the work does not exist.
-func (o operation) at(name string, st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
-	m, next, err := o(st, now)
+// at evaluates the list and fills in its operation's name, outcome and error. The message is nil if the work does not exist.
+func (list waits) at(name string, st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
+	m, next, err := list.progress(st, now)
 	if m == nil && api.HasReason(err, api.ReasonOverridden) {
 		m = new(pb.Operation) // for the outcome
 	}
@@ -44,7 +44,7 @@ func (o operation) at(name string, st *inventory.State, now time.Time) (*pb.Oper
 	}
 	m.Name = name
 	if err != nil || m.State == pb.Operation_STATE_SUCCEEDED {
-		m = proto.CloneOf(m) // the operation may have returned it before
+		m = proto.CloneOf(m) // a wait may have returned it before
 		err = describeEnd(m, err)
 	}
 	return m, next, err
@@ -79,77 +79,79 @@ func (s *Service) WatchOperation(req *pb.WatchOperationRequest, stream grpc.Serv
 // watchNamed parses a name in one of the forms of operation_service.proto. The result takes the whole state, and returns what to send.
 func (s *Service) watchNamed(ctx context.Context, name string) (_ operation, err error) {
 	id := strings.TrimPrefix(name, "operations/")
-	var o operation
+	var list waits
 	switch collection, rest, _ := strings.Cut(id, "."); {
 	case collection == "changes":
 		return s.changeOperation(ctx, rest)
 	case collection == "requests":
 		return s.requestOperation(ctx, name, rest)
 	case collection == "siteCertificates" && rest != "":
-		o, err = s.certificateOperationOf(ctx, inventory.CanonicalHost(rest))
+		list, err = s.certificateWaits(ctx, inventory.CanonicalHost(rest))
 	default:
-		o = s.parseOperation(id)
+		list = s.parseOperation(id)
 	}
 	if pool, generation, ok := parseRollout(id); ok {
 		err = s.checkGeneration(ctx, pool, generation)
 	}
-	if o == nil && err == nil {
+	if list == nil && err == nil {
 		err = api.Invalid("name", name,
 			"is not an operation name such as pools.web.size: list them with `doproxy operation list` (ListOperations)")
 	}
-	return o.forCaller(ctx, name), err
+	return list.forCaller(ctx, name), err
 }
 
 // forCaller returns an operation that sees only the caller's pools, and whose messages are complete.
-func (o operation) forCaller(ctx context.Context, name string) operation {
+func (list waits) forCaller(ctx context.Context, name string) operation {
 	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
-		return o.at(name, scope.Visible(ctx, st), now)
+		return list.at(name, scope.Visible(ctx, st), now)
 	}
 }
 
-// parseOperation returns the operation with an ID that needs no lookup, or nil.
-func (s *Service) parseOperation(id string) operation {
+// parseOperation returns the waits of an operation whose ID needs no lookup, or nil.
+func (s *Service) parseOperation(id string) waits {
 	if pool, generation, ok := parseRollout(id); ok {
-		if generation == 0 {
-			return withReleaseEnding(pool, awaitFirstRelease(pool, s.releaseOperation(pool, 0, s.awaitSize)))
-		}
-		return withReleaseEnding(pool, s.releaseOperation(pool, generation, s.awaitSize))
+		return s.releaseWaits(pool, generation, untilSize)
 	}
 	collection, rest, _ := strings.Cut(id, ".")
 	subject, kind, _ := strings.Cut(rest, ".")
 	switch {
 	case id == api.OperationRestart:
-		return restartOperation()
+		return waits{&restartWait{}}
 	case collection == api.SettingsName:
 		if w := pending.Watch(rest); w != nil {
-			return w.Progress
+			return waits{operation(w.Progress)}
 		}
 	case collection == "reservedIps":
 		if f, ok := parseMove(rest); ok {
-			return f.Operation
+			return waits{operation(f.Operation)}
 		}
 	case collection == "droplets" && (kind == "serving" || kind == "adopted"):
 		if count, err := strconv.ParseInt(subject, 10, 32); err == nil && count >= 0 {
-			return adoptionOperation(int32(count), kind == "adopted")
+			return waits{&adoptionWait{count: int32(count), isAdopted: kind == "adopted"}}
 		}
 	case inventory.ValidName(subject) != nil:
 	case collection == "nodes" && kind == api.OperationDrain:
-		return drainOperation(subject)
+		return waits{&drainWait{node: subject}}
 	case collection == "pools":
 		return s.parsePoolOperation(subject, kind)
 	}
 	return nil
 }
 
-func (s *Service) parsePoolOperation(pool, kind string) operation {
+func (s *Service) parsePoolOperation(pool, kind string) waits {
 	switch parts := strings.Split(kind, "."); {
-	case slices.Contains([]string{api.OperationSize, api.OperationApply, api.OperationRebalance}, kind):
-		return s.poolOperation(pool, kind)
+	case kind == api.OperationSize:
+		return s.sizeWaits(pool)
+	case kind == api.OperationApply:
+		return s.applyWaits(change.Step{Pool: pool})
+	case kind == api.OperationRebalance:
+		return s.rebalanceWaits(pool)
 	case kind == api.OperationVerdict:
-		return withEnding(change.Step{Kind: change.Verdict, Pool: pool, Before: change.UnknownBaseline()}, s.verdictStep(pool))
+		return waits{lastVerdict{s.Views, pool}, &ending{step: change.Step{Kind: change.Verdict, Pool: pool, Before: change.UnknownBaseline()}}}
 	case len(parts) != 2:
 	case parts[0] == api.OperationDrain, parts[0] == progress.OperationUndrain:
-		return (&progress.MemberFollower{Pool: pool, ID: parts[1], IsUndrain: parts[0] == progress.OperationUndrain}).Operation
+		f := &progress.MemberFollower{Pool: pool, ID: parts[1], IsUndrain: parts[0] == progress.OperationUndrain}
+		return waits{operation(f.Operation)}
 	}
 	return nil
 }
@@ -192,7 +194,8 @@ func (s *Service) ListOperations(ctx context.Context, req *pb.ListOperationsRequ
 // appliedPools returns the pools for which watching the apply operation would succeed immediately.
 func (s *Service) appliedPools(st *inventory.State, now time.Time) (names []string) {
 	for _, p := range st.SortedPools() {
-		if m, _, err := s.poolOperation(p.Name, api.OperationApply)(st, now); err == nil && m.GetState() == pb.Operation_STATE_SUCCEEDED {
+		m, _, err := s.applyWaits(change.Step{Pool: p.Name}).progress(st, now)
+		if err == nil && m.GetState() == pb.Operation_STATE_SUCCEEDED {
 			names = append(names, api.PoolName(p.Name))
 		}
 	}
@@ -201,8 +204,8 @@ func (s *Service) appliedPools(st *inventory.State, now time.Time) (names []stri
 
 // operations returns the operations in progress, sorted by name.
 func (s *Service) operations(st *inventory.State, now time.Time) (all []*pb.Operation) {
-	add := func(o operation, parts ...string) bool {
-		m, _, _ := o.at(api.OperationName(parts...), st, now)
+	add := func(list waits, parts ...string) bool {
+		m, _, _ := list.at(api.OperationName(parts...), st, now)
 		if m.GetMessage() == "" || m.GetState() == pb.Operation_STATE_SUCCEEDED {
 			return false
 		}
@@ -212,36 +215,37 @@ func (s *Service) operations(st *inventory.State, now time.Time) (all []*pb.Oper
 	}
 	for _, p := range st.SortedPools() {
 		if r := st.Rollouts.Get(p.Name); release.IsInProgress(r) {
-			add(s.rolloutOperation(p.Name, 0, s.awaitSize(p.Name)), "pools", p.Name, api.OperationRollout)
+			add(waits{s.newRolloutWait(p.Name, 0, untilSize)}, "pools", p.Name, api.OperationRollout)
 		}
 		kinds := []string{api.OperationSize, api.OperationApply} // the second includes the first
 		if p.Rebalance != nil {
 			kinds = []string{api.OperationRebalance}
 		}
 		for _, kind := range kinds {
-			if add(s.poolOperation(p.Name, kind), "pools", p.Name, kind) {
+			if add(s.parsePoolOperation(p.Name, kind), "pools", p.Name, kind) {
 				break
 			}
 		}
 	}
 	for _, name := range slices.Sorted(st.Members.Keys()) {
 		if !st.Members.Get(name).Drained.IsZero() {
-			add(drainOperation(name), "nodes", name, api.OperationDrain)
+			add(waits{&drainWait{node: name}}, "nodes", name, api.OperationDrain)
 		}
 	}
 	hosts := hostcert.New(st, time.Now())
+	cached := func(*inventory.State, time.Time) *hostcert.Table { return hosts }
 	for _, host := range st.SiteNames() {
-		add(certificateOperation(host, func(*inventory.State, time.Time) *hostcert.Table { return hosts }), "siteCertificates", host)
+		add(waits{&certificateWait{host: host, tables: cached}}, "siteCertificates", host)
 	}
 	if st.Restart.IsUnderWay() {
-		add(restartOperation(), api.OperationRestart)
+		add(waits{&restartWait{}}, api.OperationRestart)
 	}
 	for _, address := range api.SortedAddresses(st.Assignments) {
 		a := st.Assignments.Get(address)
 		if a.Want != "" || a.Node != "" && a.Verified.IsZero() {
 			id := api.MoveID(api.ReservedIPToProto(address, a))
 			if f, ok := parseMove(strings.TrimPrefix(id, "reservedIps.")); ok {
-				add(f.Operation, id)
+				add(waits{operation(f.Operation)}, id)
 			}
 		}
 	}
@@ -267,52 +271,58 @@ func parseMove(text string) (f progress.Failover, ok bool) {
 // adoptionStallTimeout is how long a rebuild may go without progress.
 const adoptionStallTimeout = 2 * time.Minute
 
-// adoptionOperation waits until count droplets of a rebuilt inventory serve or, with isAdopted, are recorded.
-func adoptionOperation(count int32, isAdopted bool) operation {
-	var last *pb.Operation
-	var since time.Time
-	return func(st *inventory.State, now time.Time) (m *pb.Operation, next time.Time, err error) {
-		adopted, serving := int32(0), int32(0)
-		for d := range st.Droplets.Values() {
-			if adopted++; d.Phase == inventory.Serving {
-				serving++
-			}
-		}
-		isDone := serving >= count || isAdopted && adopted >= count
-		m = api.AdoptionOperation(count, adopted, serving, isDone && st.Err == nil) // a copy of the lost inventory does not count
-		if !proto.Equal(m, last) {
-			last, since = proto.CloneOf(m), now
-		}
-		if m.State == pb.Operation_STATE_SUCCEEDED {
-			return m, next, nil
-		}
-		if next = since.Add(adoptionStallTimeout); !now.Before(next) {
-			return m, time.Time{},
-				api.OperationStalled(fmt.Sprintf("%s, with no progress for %v; the operation continues", m.Message, adoptionStallTimeout),
-					"run `doproxy status` to see what blocks it, and `doproxy verify` to see what is missing")
-		}
-		return m, next, nil
-	}
+// adoptionWait waits until count droplets of a rebuilt inventory serve or, with isAdopted, are recorded.
+type adoptionWait struct {
+	count     int32
+	isAdopted bool
+	last      *pb.Operation
+	since     time.Time // when last changed
 }
 
-// drainOperation follows a node's drain.
-func drainOperation(name string) operation {
-	var f *progress.DrainFollower
-	var last *pb.Operation
-	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
-		if f == nil {
-			f = &progress.DrainFollower{Name: name}
-			if member := st.Members.Get(name); member != nil { // its DNS records may already be removed
-				longest := st.Settings.Ingress.LongestTTL()
-				f.Expire = now.Add(min(longest, longest-now.Sub(member.Drained)))
-			}
+func (w *adoptionWait) evaluate(st *inventory.State, _ status, now time.Time) status {
+	adopted, serving := int32(0), int32(0)
+	for d := range st.Droplets.Values() {
+		if adopted++; d.Phase == inventory.Serving {
+			serving++
 		}
-		m, next, err := f.Progress(st, now)
-		if m != nil && !proto.Equal(m, last.GetDrain()) { // report the remaining TTL only once
-			last = api.DrainOperation(m, now)
-		}
-		return last, next, err
 	}
+	isDone := serving >= w.count || w.isAdopted && adopted >= w.count
+	m := api.AdoptionOperation(w.count, adopted, serving, isDone && st.Err == nil) // a copy of the lost inventory does not count
+	if !proto.Equal(m, w.last) {
+		w.last, w.since = proto.CloneOf(m), now
+	}
+	if m.State == pb.Operation_STATE_SUCCEEDED {
+		return status{op: m}
+	}
+	next := w.since.Add(adoptionStallTimeout)
+	if !now.Before(next) {
+		why := fmt.Sprintf("%s, with no progress for %v; the operation continues", m.Message, adoptionStallTimeout)
+		return status{op: m, err: api.OperationStalled(why,
+			"run `doproxy status` to see what blocks it, and `doproxy verify` to see what is missing")}
+	}
+	return status{op: m, next: next}
+}
+
+// drainWait follows a node's drain.
+type drainWait struct {
+	node     string
+	follower *progress.DrainFollower
+	last     *pb.Operation
+}
+
+func (w *drainWait) evaluate(st *inventory.State, _ status, now time.Time) status {
+	if w.follower == nil {
+		w.follower = &progress.DrainFollower{Name: w.node}
+		if member := st.Members.Get(w.node); member != nil { // its DNS records may already be removed
+			longest := st.Settings.Ingress.LongestTTL()
+			w.follower.Expire = now.Add(min(longest, longest-now.Sub(member.Drained)))
+		}
+	}
+	m, next, err := w.follower.Progress(st, now)
+	if m != nil && !proto.Equal(m, w.last.GetDrain()) { // report the remaining TTL only once
+		w.last = api.DrainOperation(m, now)
+	}
+	return status{op: w.last, next: next, err: err}
 }
 
 // requestOperation follows the change of a request. Until a create or delete has succeeded, it follows the droplets as they are now, so
@@ -334,8 +344,8 @@ func (s *Service) requestOperation(ctx context.Context, name, id string) (operat
 	if err := json.Unmarshal(kv.Value, &first); err != nil {
 		return nil, fmt.Errorf("%s: %w", kv.Key, err)
 	}
-	if o := s.dropletsOperation(first.Answer); o != nil && s.StoredSuccess(ctx, first.Operation) == nil {
-		return o.forCaller(ctx, name), nil
+	if list := s.dropletWaits(first.Answer); list != nil && s.StoredSuccess(ctx, first.Operation) == nil {
+		return list.forCaller(ctx, name), nil
 	}
 	if first.Operation == "" {
 		return nil, requestWithoutOperation(id, first.Target)

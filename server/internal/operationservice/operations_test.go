@@ -57,18 +57,18 @@ func restarting(phases ...inventory.RestartPhase) *inventory.State {
 func TestRestartOperation(t *testing.T) {
 	st := restarting(inventory.RestartDone, inventory.RestartRequested, "", "")
 	st.Restart.Ended, st.Restart.Error = moment, "it is not back"
-	m, _, err := restartOperation().at("operations/restart", st, moment)
+	m, _, err := (waits{&restartWait{}}).at("operations/restart", st, moment)
 	const want = "it is not back; lb-3 and lb-4 were not restarted"
 	if wrong := apierror.From(err); m.GetState() != pb.Operation_STATE_FAILED || m.GetTarget() != "nodes/lb-2" || wrong == nil || wrong.Message != want ||
 		!strings.HasSuffix(wrong.Metadata["fix"], "\nonce lb-2 is back, continue with `doproxy node restart lb-3 lb-4`") {
 		t.Errorf("%v, %v", m, err)
 	}
 	st.Restart.Error, st.Restart.Cancelled = "", moment
-	if m, _, err = restartOperation().at("operations/restart", st, moment); !api.HasReason(err, api.ReasonOverridden) {
+	if m, _, err = (waits{&restartWait{}}).at("operations/restart", st, moment); !api.HasReason(err, api.ReasonOverridden) {
 		t.Errorf("%v, %v", m, err)
 	}
 	st = restarting(inventory.RestartDone, inventory.RestartDone)
-	if m, _, err = restartOperation().at("operations/restart", st, moment); err != nil || m.GetState() != pb.Operation_STATE_SUCCEEDED ||
+	if m, _, err = (waits{&restartWait{}}).at("operations/restart", st, moment); err != nil || m.GetState() != pb.Operation_STATE_SUCCEEDED ||
 		m.GetTarget() != "nodes/lb-2" || m.GetMessage() != "back, version 1 → 2" {
 		t.Errorf("%v, %v", m, err)
 	}
@@ -164,7 +164,7 @@ func TestStagedBackendTitle(t *testing.T) {
 // TestApplyWaitsForHAProxy: a change is in force once every HAProxy has it. One that refuses it, or takes too long, is named.
 func TestApplyWaitsForHAProxy(t *testing.T) {
 	st := stateOfPool(inventory.Pool{Desired: 1, Mod: 20}, inventory.Serving)
-	size, apply := newService().poolOperation("web", api.OperationSize), newService().poolOperation("web", api.OperationApply)
+	size, apply := newService().parsePoolOperation("web", api.OperationSize).progress, newService().parsePoolOperation("web", api.OperationApply).progress
 	if m, _, err := size(st, moment); err != nil || m.GetState() != pb.Operation_STATE_SUCCEEDED || m.GetMessage() != "" {
 		t.Errorf("its size: %v, %v", m, err)
 	}
@@ -194,7 +194,7 @@ func TestApplyWaitsForHAProxy(t *testing.T) {
 // TestSizeThatIsNotReached: a pool that keeps protected droplets does not come to its size by itself.
 func TestSizeThatIsNotReached(t *testing.T) {
 	st := stateOfPool(inventory.Pool{Desired: 1}, inventory.Serving, inventory.Serving)
-	follow := newService().poolOperation("web", api.OperationSize)
+	follow := newService().parsePoolOperation("web", api.OperationSize).progress
 	if _, _, err := follow(st, moment); err != nil {
 		t.Errorf("one may go: %v", err)
 	}
@@ -240,7 +240,7 @@ func TestStalledRollout(t *testing.T) {
 // TestAdoption: an inventory that is rebuilt gets its droplets one by one. What a node knew of the lost one does not count.
 func TestAdoption(t *testing.T) {
 	st := stateOfPool(inventory.Pool{}, inventory.Serving, inventory.Booting)
-	serving, adopted := adoptionOperation(2, false), adoptionOperation(2, true)
+	serving, adopted := waits{&adoptionWait{count: 2}}.progress, waits{&adoptionWait{count: 2, isAdopted: true}}.progress
 	if m, _, err := adopted(st, moment); err != nil || m.GetState() != pb.Operation_STATE_SUCCEEDED {
 		t.Errorf("adopted: %v, %v", m, err)
 	}

@@ -25,7 +25,7 @@ func poolProgress(st *inventory.State, p *inventory.Pool, kind string) *pb.Progr
 
 	if p.Members != nil {
 		countMembers(m, st, p, reports)
-		awaitsRoutes := len(p.PendingRoutes) > 0 && kind != api.OperationApply // an apply has withRouteMove
+		awaitsRoutes := len(p.PendingRoutes) > 0 && kind != api.OperationApply // an apply has a routeWait
 		m.Done = m.Done && !awaitsRoutes
 		return m
 	}

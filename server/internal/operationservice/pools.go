@@ -13,54 +13,24 @@ import (
 // loadTimeout is how long HAProxy may take to load a change, including queued ones.
 const loadTimeout = 30 * time.Second
 
-// poolOperation waits for a pool's desired size, and for whatever else the kind of operation requires.
-func (s *Service) poolOperation(pool, kind string) operation {
-	size := &sizeWait{service: s}
-	switch kind {
-	case api.OperationApply:
-		apply := withKilledWorkers(s.followPool(pool, &applyWait{size: size}), pool)
-		return withRename(pool, withTrialEvidence(pool, withFirewall(pool, withRouteMove(pool, apply))))
-	case api.OperationRebalance:
-		return withKilledWorkers(s.followPool(pool, rebalanceWait{size: size}), pool)
-	default:
-		return withKilledWorkers(s.followPool(pool, size), pool)
-	}
-}
-
-func (s *Service) awaitSize(pool string) operation { return s.poolOperation(pool, api.OperationSize) }
-
-// poolWait is an operation on a pool that exists. Its results are those of operation.
-type poolWait interface {
-	evaluate(st *inventory.State, p *inventory.Pool, now time.Time) (m *pb.Operation, next time.Time, err error)
-}
-
-// followPool returns the operation of a wait. It fails if the pool does not exist.
-func (s *Service) followPool(pool string, wait poolWait) operation {
-	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
-		p, err := s.Store.FindPool(st, pool, "")
-		if err != nil {
-			return nil, time.Time{}, err
-		}
-		return wait.evaluate(st, p, now)
-	}
-}
-
 // sizeWait waits until a pool's desired droplets serve.
 type sizeWait struct {
 	service   *Service
+	pool      string
 	health    healthWait
 	hadToWait bool
 }
 
-func (w *sizeWait) evaluate(st *inventory.State, p *inventory.Pool, now time.Time) (*pb.Operation, time.Time, error) {
+func (w *sizeWait) evaluate(st *inventory.State, _ status, now time.Time) status {
+	p := st.Pools.Get(w.pool)
 	progress := w.observe(st, p, api.OperationSize)
 	if end := w.slowNodeDeadline(st, p, progress, now); now.Before(end) {
-		return awaitSlowNode(progress), end, nil
+		return status{op: awaitSlowNode(progress), next: end}
 	}
 
 	m := w.describe(sizeOperationDuringReload(st, p, progress))
 	next, err := w.checkDroplets(m, st, p, progress, now)
-	return m, next, err
+	return status{op: m, next: next, err: err}
 }
 
 // observe returns a pool's progress, and remembers whether it has ever been incomplete.
@@ -109,38 +79,45 @@ func (w *sizeWait) checkDroplets(m *pb.Operation, st *inventory.State, p *invent
 }
 
 // rebalanceWait waits until a pool's misplaced droplets are replaced, and then for its size.
-type rebalanceWait struct{ size *sizeWait }
+type rebalanceWait struct{ size sizeWait }
 
-func (w rebalanceWait) evaluate(st *inventory.State, p *inventory.Pool, now time.Time) (*pb.Operation, time.Time, error) {
+func (w *rebalanceWait) evaluate(st *inventory.State, _ status, now time.Time) status {
+	p := st.Pools.Get(w.size.pool)
 	progress := w.size.observe(st, p, api.OperationRebalance)
 	m := w.size.describe(api.RebalanceOperation(progress))
 	if p.Rebalance != nil {
-		return m, time.Time{}, replacementsStopped(st, p, now)
+		return status{op: m, err: replacementsStopped(st, p, now)}
 	}
 
 	next, err := w.size.checkDroplets(m, st, p, progress, now)
-	return m, next, err
+	return status{op: m, next: next, err: err}
 }
 
 // applyWait waits for a pool's size, then for the trial of a changed backend, and then until every HAProxy has loaded the pool.
 type applyWait struct {
-	size         *sizeWait
-	loadingSince time.Time // since when only HAProxy updates are pending
+	size           sizeWait
+	isOutsideTrial bool      // the rollback of a staged backend concerns another call
+	loadingSince   time.Time // since when only HAProxy updates are pending
 }
 
-func (w *applyWait) evaluate(st *inventory.State, p *inventory.Pool, now time.Time) (*pb.Operation, time.Time, error) {
+func (w *applyWait) evaluate(st *inventory.State, _ status, now time.Time) status {
+	p := st.Pools.Get(w.size.pool)
+	if w.isOutsideTrial {
+		st = hideFailedTrial(st, p.Name)
+	}
+
 	progress := w.size.observe(st, p, api.OperationApply)
 	if end := w.size.slowNodeDeadline(st, p, progress, now); now.Before(end) {
-		return awaitSlowNode(progress), end, nil
+		return status{op: awaitSlowNode(progress), next: end}
 	}
 	m := sizeOperationDuringReload(st, p, progress)
 
 	staged := st.StagedBackends.Get(p.Name)
 	if staged != nil && !staged.Reverted.IsZero() {
-		return m, time.Time{}, api.BackendReverted(api.PoolName(p.Name), staged.Reason)
+		return status{op: m, err: api.BackendReverted(api.PoolName(p.Name), staged.Reason)}
 	}
 	if staged != nil && progress.Done {
-		return m, describeTrial(m, st, staged, now), nil
+		return status{op: m, next: describeTrial(m, st, staged, now)}
 	}
 
 	lagging := view.LaggingNodes(st, p)
@@ -151,15 +128,25 @@ func (w *applyWait) evaluate(st *inventory.State, p *inventory.Pool, now time.Ti
 	}
 	isOverdue := isLoading && !now.Before(deadline)
 	if err := api.ChangeRefused(api.PoolName(p.Name), lagging, progress, isOverdue); err != nil {
-		return m, deadline, err
+		return status{op: m, next: deadline, err: err}
 	}
 
 	m = w.size.describe(m)
 	if isLoading {
-		return m, deadline, nil
+		return status{op: m, next: deadline}
 	}
 	next, err := w.size.checkDroplets(m, st, p, progress, now)
-	return m, next, err
+	return status{op: m, next: next, err: err}
+}
+
+// hideFailedTrial returns a state without a pool's backend change, if that was rolled back.
+func hideFailedTrial(st *inventory.State, pool string) *inventory.State {
+	if staged := st.StagedBackends.Get(pool); staged == nil || staged.IsPending() {
+		return st
+	}
+	without := *st
+	without.StagedBackends.Delete(pool)
+	return &without
 }
 
 // trackLoading returns when lagging nodes must have loaded the pool, or zero unless they are all that is left to wait for.

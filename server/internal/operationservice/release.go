@@ -12,69 +12,61 @@ import (
 	"github.com/doproxy/doproxy/server/internal/view"
 )
 
-// releaseOperation follows a pool's rollout, and then those of its linked pools. A zero generation selects the current one. size returns
-// the wait for a pool's droplets after its rollout.
-func (s *Service) releaseOperation(pool string, generation int64, size func(pool string) operation) operation {
-	return withRename(pool, s.newReleaseWait(pool, generation, size).progress)
-}
-
-func (s *Service) newReleaseWait(pool string, generation int64, size func(pool string) operation) *releaseWait {
-	w := &releaseWait{s: s, pool: pool, generation: generation, size: size, linked: map[string]operation{}}
-	w.own = s.rolloutOperation(pool, generation, size(pool))
-	return w
-}
-
+// releaseWait follows a pool's rollout, and then those of its linked pools.
 type releaseWait struct {
 	s          *Service
 	pool       string
-	generation int64
-	size       func(pool string) operation
-	own        operation
-	linked     map[string]operation // by the name of a generation
+	generation int64 // zero selects the current one
+	own        *rolloutWait
+	linked     map[string]*releaseWait // by the name of a generation
 }
 
-func (w *releaseWait) progress(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
+func (s *Service) newReleaseWait(pool string, generation int64, goal rolloutGoal) *releaseWait {
+	own := s.newRolloutWait(pool, generation, goal)
+	return &releaseWait{s: s, pool: pool, generation: generation, own: own, linked: map[string]*releaseWait{}}
+}
+
+func (w *releaseWait) evaluate(st *inventory.State, prior status, now time.Time) status {
 	if op, err := pastResult(st, w.pool, w.generation); op != nil {
-		return op, time.Time{}, err
+		return status{op: op, err: err}
 	}
-	op, next, err := w.own(st, now)
+	own := w.own.evaluate(st, prior, now)
+	op := own.op
 	if op == nil {
-		return nil, next, err
+		return own
 	}
-	wait := func(why string) (*pb.Operation, time.Time, error) {
+	running := func(why string) status {
 		op.State, op.Message = pb.Operation_STATE_RUNNING, why
-		return op, next, nil
+		return status{op: op, next: own.next}
 	}
 
 	p := st.Pools.Get(w.pool)
 	w.generation = release.CurrentRollout(st, p).Generation
 	source := st.Pools.Get(p.Template.Source())
 	if _, failed := release.GroupFailure(st, cmp.Or(source, p)); failed != nil || release.IsBehind(p, source) {
-		return wait("waiting for the leader to change the release")
+		return running("waiting for the leader to change the release")
 	}
-	if err != nil {
-		return op, next, err
+	if own.err != nil {
+		return own
 	}
 	if hold := release.HoldOf(st, p); !hold.NeedsOperator() && p.IsAwaiting() {
-		return wait(cmp.Or(hold.Message(), op.GetMessage()))
+		return running(cmp.Or(hold.Message(), op.GetMessage()))
 	}
 	if op.GetState() != pb.Operation_STATE_SUCCEEDED {
-		return op, next, nil
+		return own
 	}
 
 	if release.IsUntried(st, p) {
 		op.Outcome = api.OutcomeUntried
 	}
 	if source != nil {
-		return op, next, nil
+		return own
 	}
 	return w.awaitLinked(st, p, op, now)
 }
 
 // awaitLinked returns the first rollout of a linked pool that has not succeeded, or else the source's op with the group's outcome.
-func (w *releaseWait) awaitLinked(st *inventory.State, p *inventory.Pool, op *pb.Operation, now time.Time) (
-	*pb.Operation, time.Time, error,
-) {
+func (w *releaseWait) awaitLinked(st *inventory.State, p *inventory.Pool, op *pb.Operation, now time.Time) status {
 	outcomes := []string{successOutcome(op)}
 	for _, linked := range release.Linked(st, p.Name) {
 		if release.StateOf(st, linked) == release.PriorOutage && !release.IsBehind(linked, p) { // op has its condition
@@ -84,17 +76,17 @@ func (w *releaseWait) awaitLinked(st *inventory.State, p *inventory.Pool, op *pb
 		current := release.CurrentRollout(st, linked).Generation
 		name := inventory.GenerationName(linked.Name, current)
 		if w.linked[name] == nil {
-			w.linked[name] = w.s.newReleaseWait(linked.Name, current, w.size).progress
+			w.linked[name] = w.s.newReleaseWait(linked.Name, current, w.own.goal)
 		}
-		other, next, err := w.linked[name](st, now)
-		if err != nil || other.GetState() != pb.Operation_STATE_SUCCEEDED {
-			return other, next, err
+		other := w.linked[name].evaluate(st, status{}, now)
+		if !other.hasSucceeded() {
+			return other
 		}
-		outcomes = append(outcomes, successOutcome(other))
-		op.Evidence = append(op.Evidence, other.GetEvidence()...)
+		outcomes = append(outcomes, successOutcome(other.op))
+		op.Evidence = append(op.Evidence, other.op.GetEvidence()...)
 	}
 	op.Outcome = weakest(outcomes...)
-	return op, time.Time{}, nil
+	return status{op: op}
 }
 
 // priorOutageError returns an error if a rollout cannot succeed, because its pool failed before and still does.

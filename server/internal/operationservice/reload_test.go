@@ -22,7 +22,7 @@ func TestDropletsKeepServingDuringReload(t *testing.T) {
 		st.Nodes.Get("lb-1").Servers = map[string]inventory.ServerState{"web-0": unchecked, "web-1": unchecked}
 		change(st)
 
-		m, _, err := (&Service{Store: &txn.Store{}}).poolOperation("web", api.OperationSize)(st, moment)
+		m, _, err := (&Service{Store: &txn.Store{}}).parsePoolOperation("web", api.OperationSize).progress(st, moment)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -8,47 +8,45 @@ import (
 	catalog "github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/rename"
 	"github.com/doproxy/doproxy/inventory"
-	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/condition"
 )
 
 // renamePatience is how long the leader may take to probe a renamed pool's droplets, including its retries and an election.
 const renamePatience = time.Minute
 
-// withRename prolongs an operation until a renamed pool's droplets accept its new name, and fails it if they reject that.
-func withRename(pool string, inner operation) operation {
-	var deadline time.Time
-	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
-		m, next, err := inner(st, now)
-		if err != nil || m.GetState() != pb.Operation_STATE_SUCCEEDED {
-			return m, next, err
-		}
-		p := st.Pools.Get(pool)
-		if p == nil || rename.Of(p) == nil {
-			return m, next, nil
-		}
+// renameWait waits until a renamed pool's droplets accept its new name, and fails if they reject it.
+type renameWait struct {
+	pool     string
+	deadline time.Time
+}
 
-		checking := inProgress(api.PoolName(pool), "Checking the name of "+pool)
-		checking.Message = "checking that the application accepts " + p.Rename.To
-		switch c := groupCondition(st, p); {
-		case c != nil && c.Type == catalog.RedirectPending && c.Pool != pool: // that pool's step waits for it
-			return m, next, nil
-		case c != nil && c.Type == catalog.RedirectPending: // the call has accepted that the rollout is paused
-			m.Outcome = api.OutcomeDeferred
-			return m, next, nil
-		case c != nil:
-			return checking, next, api.OperationStopped(api.PoolName(c.Pool), inPool(c, pool), c.Fix)
-		case !p.Rename.IsHolding() && !rename.IsUntested(st, p):
-			return m, next, nil
-		}
-
-		deadline = cmp.Or(deadline, now.Add(renamePatience))
-		if !now.Before(deadline) {
-			return checking, next, api.OperationStalled("it is unknown whether the application accepts "+p.Rename.To, "see `doproxy status`")
-		}
-		checking.Wait = awaitEvidence("the droplets' responses to "+p.Rename.To, deadline)
-		return checking, deadline, nil
+func (w *renameWait) evaluate(st *inventory.State, prior status, now time.Time) status {
+	p := st.Pools.Get(w.pool)
+	if p == nil || rename.Of(p) == nil {
+		return prior
 	}
+
+	checking := inProgress(api.PoolName(w.pool), "Checking the name of "+w.pool)
+	checking.Message = "checking that the application accepts " + p.Rename.To
+	switch c := groupCondition(st, p); {
+	case c != nil && c.Type == catalog.RedirectPending && c.Pool != w.pool: // that pool's step waits for it
+		return prior
+	case c != nil && c.Type == catalog.RedirectPending: // the call has accepted that the rollout is paused
+		prior.op.Outcome = api.OutcomeDeferred
+		return prior
+	case c != nil:
+		return status{op: checking, err: api.OperationStopped(api.PoolName(c.Pool), inPool(c, w.pool), c.Fix)}
+	case !p.Rename.IsHolding() && !rename.IsUntested(st, p):
+		return prior
+	}
+
+	w.deadline = cmp.Or(w.deadline, now.Add(renamePatience))
+	if !now.Before(w.deadline) {
+		why := "it is unknown whether the application accepts " + p.Rename.To
+		return status{op: checking, err: api.OperationStalled(why, "see `doproxy status`")}
+	}
+	checking.Wait = awaitEvidence("the droplets' responses to "+p.Rename.To, w.deadline)
+	return status{op: checking, next: w.deadline}
 }
 
 // groupCondition returns the condition of a renamed pool, or of another one for which its redirect waits. It is nil if none has one.

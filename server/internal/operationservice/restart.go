@@ -1,6 +1,7 @@
 package operationservice
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -13,27 +14,29 @@ import (
 	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
-// restartOperation follows the last rolling restart of agents.
-func restartOperation() operation {
-	var drain operation // of the node that is drained
-	return func(st *inventory.State, now time.Time) (m *pb.Operation, next time.Time, err error) {
-		if st.Restart == nil {
-			return nil, next,
-				&api.Error{Code: codes.NotFound, Reason: api.ReasonRequestNotFound, Message: "no rolling restart of agents was requested"}
-		}
-		m, err = api.RestartOperation(st, now)
-		if step := st.Restart.Current(); !st.Restart.IsUnderWay() || step.Phase != inventory.RestartDraining {
-			drain = nil
-			return m, next, err
-		} else if drain == nil {
-			drain = drainOperation(step.Node)
-		}
-		d, next, _ := drain(st, now)
-		if d != nil {
-			m.Message, m.Conditions = "draining: "+d.GetMessage(), d.GetConditions()
-		}
-		return m, next, err
+// restartWait follows the last rolling restart of agents.
+type restartWait struct {
+	drain *drainWait // of the node that is drained
+}
+
+func (w *restartWait) evaluate(st *inventory.State, prior status, now time.Time) status {
+	if st.Restart == nil {
+		const message = "no rolling restart of agents was requested"
+		return status{err: &api.Error{Code: codes.NotFound, Reason: api.ReasonRequestNotFound, Message: message}}
 	}
+	m, err := api.RestartOperation(st, now)
+	step := st.Restart.Current()
+	if !st.Restart.IsUnderWay() || step.Phase != inventory.RestartDraining {
+		w.drain = nil
+		return status{op: m, err: err}
+	}
+
+	w.drain = cmp.Or(w.drain, &drainWait{node: step.Node})
+	drain := w.drain.evaluate(st, prior, now)
+	if drain.op != nil {
+		m.Message, m.Conditions = "draining: "+drain.op.GetMessage(), drain.op.GetConditions()
+	}
+	return status{op: m, next: drain.next, err: err}
 }
 
 // CancelOperation implements pb.OperationServiceServer.
@@ -54,7 +57,7 @@ func (s *Service) CancelOperation(ctx context.Context, req *pb.CancelOperationRe
 			next.Cancelled = timing.Stamp(now)
 			d.Txn.Add(inventory.Put(s.Store.Keys, &next))
 		}
-		if d.Result, _, err = restartOperation().at(req.GetName(), st, now); d.Result != nil {
+		if d.Result, _, err = (waits{&restartWait{}}).at(req.GetName(), st, now); d.Result != nil {
 			err = nil // the response has the outcome
 		}
 		return d, err

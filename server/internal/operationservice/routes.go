@@ -8,44 +8,41 @@ import (
 	catalog "github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/inventory"
-	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/condition"
 )
 
 // blockedRouteGrace lets the leader probe a pool again, so that a call is not failed by a report from before a repair.
 const blockedRouteGrace = 20 * time.Second
 
-// withRouteMove prolongs an operation until a pool has taken its pending routes, because the next command may remove their old pool.
-func withRouteMove(pool string, inner operation) operation {
-	var start time.Time
-	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
-		m, next, err := inner(st, now)
-		if err != nil || m.GetState() != pb.Operation_STATE_SUCCEEDED {
-			return m, next, err
-		}
-		p := st.Pools.Get(pool)
-		isAtZero := serving.AreRoutesAtZero(st.Pools, p) // the call has warned of that
-		if len(p.PendingRoutes) == 0 || isAtZero {
-			return m, next, nil
-		}
+// routeWait waits until a pool has taken its pending routes, because the next command may remove their old pool.
+type routeWait struct {
+	pool  string
+	start time.Time
+}
 
-		start = cmp.Or(start, now)
-		return awaitRoutes(st, p, start, now)
+func (w *routeWait) evaluate(st *inventory.State, prior status, now time.Time) status {
+	p := st.Pools.Get(w.pool)
+	isAtZero := serving.AreRoutesAtZero(st.Pools, p) // the call has warned of that
+	if len(p.PendingRoutes) == 0 || isAtZero {
+		return prior
 	}
+
+	w.start = cmp.Or(w.start, now)
+	return awaitRoutes(st, p, w.start, now)
 }
 
 // awaitRoutes describes the wait for the pending routes of a pool that has served since start.
-func awaitRoutes(st *inventory.State, p *inventory.Pool, start, now time.Time) (*pb.Operation, time.Time, error) {
+func awaitRoutes(st *inventory.State, p *inventory.Pool, start, now time.Time) status {
 	moving := inProgress(api.PoolName(p.Name), "Moving routes to "+p.Name)
 	moving.Message = "checking that the pool serves their requests"
 	deadline := start.Add(time.Duration(p.Rollout.WithDefaults().HealthyDeadline))
 	moving.Wait = awaitEvidence("pool "+p.Name+" to pass its health checks and probes", deadline)
 	if end := start.Add(blockedRouteGrace); now.Before(end) {
-		return moving, end, nil
+		return status{op: moving, next: end}
 	}
 
 	if c := condition.FindReported(st, p.Name, catalog.RouteBlocked); c != nil {
-		return moving, time.Time{}, api.OperationStopped(api.PoolName(p.Name), c.Message, c.Fix)
+		return status{op: moving, err: api.OperationStopped(api.PoolName(p.Name), c.Message, c.Fix)}
 	}
 	why := moving.Message
 	if c := condition.FindReported(st, p.Name, catalog.RoutePending); c != nil {
@@ -57,7 +54,7 @@ func awaitRoutes(st *inventory.State, p *inventory.Pool, start, now time.Time) (
 		}
 	}
 	if now.Before(deadline) {
-		return moving, deadline, nil
+		return status{op: moving, next: deadline}
 	}
-	return moving, time.Time{}, api.OperationStalled("the routes have not moved: "+why, "see `doproxy status`")
+	return status{op: moving, err: api.OperationStalled("the routes have not moved: "+why, "see `doproxy status`")}
 }

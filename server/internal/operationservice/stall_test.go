@@ -20,7 +20,7 @@ func TestRolloutOutlastsDrainAndExplainsStall(t *testing.T) {
 	d := st.Droplets.Get("web-1")
 	d.Since, d.Served, d.ReasonType = moment, moment, inventory.ReasonOutdated
 	s := newService()
-	rollout, scale := s.rolloutOperation("web", 2, s.awaitSize("web")), s.poolOperation("web", api.OperationSize)
+	rollout, scale := waits{s.newRolloutWait("web", 2, untilSize)}.progress, s.parsePoolOperation("web", api.OperationSize).progress
 	drained := moment.Add(time.Minute)
 	for _, op := range []operation{rollout, scale} {
 		for _, now := range []time.Time{moment, drained} {

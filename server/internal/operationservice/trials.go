@@ -34,26 +34,29 @@ func stagedWait(st *inventory.State, staged *inventory.StagedBackend, now time.T
 	return awaitEvidence("enough requests or probes to judge the backend change", staged.Applied.Add(release.ProbePatience)), next
 }
 
-// withTrialEvidence adds the result of the backend change or route move that an operation has waited for. Their records are gone by
+// trialResult adds the result of the backend change or route move that the waits before it have seen pending. Their records are gone by
 // then, so it comes from the leader's event.
-func withTrialEvidence(pool string, inner operation) operation {
-	var pendingAt inventory.Revision // zero until one was pending
-	return func(st *inventory.State, now time.Time) (*pb.Operation, time.Time, error) {
-		m, next, err := inner(st, now)
-		if err != nil {
-			return m, next, err
-		}
-		if pendingAt == 0 && (st.StagedBackends.Get(pool).IsPending() || len(st.Pools.Get(pool).PendingRoutes) > 0) {
-			pendingAt = st.Revision
-		}
-		if pendingAt == 0 || m.GetState() != pb.Operation_STATE_SUCCEEDED {
-			return m, next, nil
-		}
-		if evidence := trialEvidence(st, pool, pendingAt); evidence != nil {
-			m.Evidence = []*pb.Evidence{evidence}
-		}
-		return m, next, nil
+type trialResult struct {
+	eager
+
+	pool      string
+	pendingAt inventory.Revision // zero until one was pending
+}
+
+func (w *trialResult) evaluate(st *inventory.State, prior status, _ time.Time) status {
+	if prior.err != nil {
+		return prior
 	}
+	if w.pendingAt == 0 && (st.StagedBackends.Get(w.pool).IsPending() || len(st.Pools.Get(w.pool).PendingRoutes) > 0) {
+		w.pendingAt = st.Revision
+	}
+	if w.pendingAt == 0 || !prior.hasSucceeded() {
+		return prior
+	}
+	if evidence := trialEvidence(st, w.pool, w.pendingAt); evidence != nil {
+		prior.op.Evidence = []*pb.Evidence{evidence}
+	}
+	return prior
 }
 
 // trialEvidence returns the last result of a pool's backend change or route move after a revision, or nil.

@@ -17,21 +17,21 @@ import (
 // workWait follows the workers and jobs of a pool's group after its maintenance has begun or ended.
 type workWait struct {
 	service *Service
-	sizes   map[string]operation // by worker pool
+	pool    string
+	sizes   map[string]waits // by worker pool
 }
 
-func (s *Service) workStep(pool string) operation {
-	return s.followPool(pool, &workWait{service: s, sizes: map[string]operation{}})
-}
-
-func (w *workWait) evaluate(st *inventory.State, p *inventory.Pool, now time.Time) (m *pb.Operation, next time.Time, err error) {
+func (w *workWait) evaluate(st *inventory.State, _ status, now time.Time) status {
+	p := st.Pools.Get(w.pool)
 	stops := st.WorkStoppedBy(p) != nil
-	m = inProgress(api.PoolName(p.Name), "Starting the workers of "+p.Name)
+	m := inProgress(api.PoolName(p.Name), "Starting the workers of "+p.Name)
 	if stops {
 		m.Title = "Stopping the workers and jobs of " + p.Name
 	}
 
 	var awaited []string
+	var next time.Time
+	var err error
 	for _, member := range release.Group(st, p) {
 		if stops {
 			awaited = append(awaited, runningJobs(st, member)...)
@@ -52,13 +52,13 @@ func (w *workWait) evaluate(st *inventory.State, p *inventory.Pool, now time.Tim
 
 	if len(awaited) == 0 {
 		m.State = pb.Operation_STATE_SUCCEEDED
-		return m, time.Time{}, nil
+		return status{op: m}
 	}
 	m.Message = "waiting for " + phrase.List(awaited)
 	if !stops {
 		err = withEndedMaintenance(err, p)
 	}
-	return m, next, err
+	return status{op: m, next: next, err: err}
 }
 
 // withEndedMaintenance adds to the error of workers that cannot start that it has not kept the site closed. err may be nil.
@@ -81,10 +81,10 @@ func (w *workWait) hasSize(st *inventory.State, p *inventory.Pool, stops bool, n
 		return false, time.Time{}, err
 	}
 	if w.sizes[p.Name] == nil {
-		w.sizes[p.Name] = w.service.awaitSize(p.Name)
+		w.sizes[p.Name] = w.service.sizeWaits(p.Name)
 	}
 
-	size, next, err := w.sizes[p.Name](st, now)
+	size, next, err := w.sizes[p.Name].progress(st, now)
 	hasSize := err == nil && size.GetState() == pb.Operation_STATE_SUCCEEDED
 	if stops { // a size can also count as reached while surplus droplets stay
 		hasSize = hasSize && len(st.PoolDroplets(p.Name)) == 0
