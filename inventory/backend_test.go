@@ -37,7 +37,7 @@ func TestBackendTraits(t *testing.T) {
 		tcp.checkTCPOptions(&b, "")
 		hidden := PoolSpec{Backend: b}.WithSecrets(func(_, _ string) string { return "hidden" })
 		for trait, actual := range map[string]bool{
-			"immediate": isSameBackend(b, Backend{}),
+			"immediate": IsSameBackend(b, Backend{}),
 			"endpoint":  !isSameEndpoint(b, Backend{}),
 			"secret":    strings.Contains(string(encode(hidden.Backend)), "hidden"),
 			"http":      slices.ContainsFunc(tcp, func(v Violation) bool { return v.Field == "backend."+f.Name }),

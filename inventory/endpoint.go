@@ -51,7 +51,7 @@ func (b Backend) WithEndpoint(e Endpoint) Backend {
 }
 
 // isSameEndpoint says whether two backends have the same endpoint. A default is the same as its absence.
-func isSameEndpoint(a, b Backend) bool { return isSameBackend(b.WithEndpoint(a.Endpoint()), b) }
+func isSameEndpoint(a, b Backend) bool { return IsSameBackend(b.WithEndpoint(a.Endpoint()), b) }
 
 // BackendOf returns the pool's backend as it is for a droplet: with the endpoint of the droplet's template.
 func (p *Pool) BackendOf(d *Droplet) Backend {

@@ -144,6 +144,9 @@ type Pool struct {
 	FirstRelease *FirstRelease `json:"first_release,omitempty"`
 	// CheckRun is nil unless checks are or were to run outside a rollout. A server asks for that, and the leader stores the result.
 	CheckRun *CheckRun `json:"check_run,omitempty"`
+	// RequestTrial is nil unless requests are or were compared with the time before a change. A server asks for that, and the leader
+	// stores the result.
+	RequestTrial *RequestTrial `json:"request_trial,omitempty"`
 	// Releases are the recent runs of release commands, the last changed one last. They are part of the pool so that a rebuild keeps them.
 	Releases []Release `json:"releases,omitempty"`
 	// Awaits holds the template back until another pool has released the same image. The leader clears it.

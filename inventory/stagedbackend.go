@@ -60,8 +60,8 @@ func (b Backend) withRequestsOf(other Backend) Backend {
 	return b
 }
 
-// isSameBackend says whether two backends differ in nothing but hosts and paths. A default is the same as its absence.
-func isSameBackend(a, b Backend) bool {
+// IsSameBackend says whether two backends differ in nothing but hosts and paths. A default is the same as its absence.
+func IsSameBackend(a, b Backend) bool {
 	return reflect.DeepEqual(a.withRequestsOf(b).WithDefaults(), b.WithDefaults())
 }
 
@@ -82,7 +82,7 @@ func StageBackend(st *State, next *Pool, now time.Time) *StagedBackend {
 	if known.IsPending() {
 		staged.Former, staged.Node = known.Former, known.Node
 		staged.NewChecks = known.NewChecks
-		if isSameBackend(st.Pools.Get(next.Name).Backend, next.Backend) {
+		if IsSameBackend(st.Pools.Get(next.Name).Backend, next.Backend) {
 			return known // nothing that is staged changes
 		}
 	}
@@ -102,7 +102,7 @@ func StageBackend(st *State, next *Pool, now time.Time) *StagedBackend {
 		staged.Node = st.SortedNodes()[0].Name
 		return &staged
 	}
-	if st.Nodes.Len() <= 1 && !awaitsFirewall || isSameBackend(staged.Former, next.Backend) {
+	if st.Nodes.Len() <= 1 && !awaitsFirewall || IsSameBackend(staged.Former, next.Backend) {
 		return nil
 	}
 	return &staged

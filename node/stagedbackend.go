@@ -27,11 +27,10 @@ func (n *nodePools) of(state *inventory.State, node string) *inventory.State {
 	return &next
 }
 
-// stagedPools returns the pools whose changed backend one node has before the others. All count their requests, to be
-// compared.
+// stagedPools returns the pools whose changed backend is on trial. All nodes count their requests, to be compared.
 func stagedPools(state *inventory.State) (pools []string) {
-	for name, staged := range state.StagedBackends.All() {
-		if staged.IsPending() && state.Pools.Get(name) != nil {
+	for name, p := range state.Pools.All() {
+		if state.StagedBackends.Get(name).IsPending() || p.RequestTrial.IsPending() {
 			pools = append(pools, name)
 		}
 	}

@@ -29,12 +29,11 @@ import (
 func (s *Server) buildServices(o *Options, store *txn.Store) {
 	views := new(view.Builder)
 	routes := &routeservice.Service{Store: store}
+	editor := &edit.Editor{Releaser: releaser.Releaser{Store: store, Registry: o.Registry, Secrets: o.Secrets}, Logger: o.Logger}
 	if statistics, ok := o.Statistics.(*statisticsservice.Service); ok {
-		views.HasRequests = statistics.HasLocalRequests
-		views.Outcomes = statistics.LocalOutcomes
+		editor.Traffic = statistics
 		routes.Baseline = statistics.ShiftBaseline
 	}
-	editor := &edit.Editor{Releaser: releaser.Releaser{Store: store, Registry: o.Registry, Secrets: o.Secrets}, Logger: o.Logger}
 	forecaster := &forecast.Forecaster{Keys: o.Keys, Logger: o.Logger, Preflight: o.Preflight}
 
 	s.operations = &operationservice.Service{Store: store, Views: views}

@@ -1,5 +1,6 @@
-// Package trials is the leader's controller for the trials that change no droplet. It runs those of first releases, declared checks and
-// shifts, and stores their verdicts. It also records what clients get from a release that completed without passing.
+// Package trials is the leader's controller for the trials that change no droplet. It runs those of first releases, declared checks,
+// shifts and changes that all clients get at once, and stores their verdicts. It also records what clients get from a release that
+// completed without passing.
 package trials
 
 import (
@@ -23,6 +24,7 @@ var machines = []struct {
 }{
 	{trial.FirstRelease, release.IsFirstPending, release.AdvanceFirst},
 	{trial.Checks, release.IsCheckRunPending, release.AdvanceChecks},
+	{trial.Backend, release.IsRequestTrialPending, release.AdvanceRequestTrial},
 	{trial.Shift, shift.IsPending, shift.Advance},
 }
 

@@ -31,6 +31,8 @@ type Editor struct {
 	releaser.Releaser
 
 	Logger *slog.Logger
+	// Traffic is nil if it is unknown.
+	Traffic LocalTraffic
 }
 
 // PoolRequest is a requested pool specification.
@@ -215,6 +217,7 @@ func (e *Editor) updatePool(ctx context.Context, st *inventory.State, p *invento
 		return nil, err
 	}
 	now := timing.StampNow()
+	next = e.withRequestTrial(st, p, next, w, now)
 	intent := release.Intent{Kind: w.Kind, Pool: next, SkipsGuard: w.SkipsGuard, IsRetry: w.IsFile || w.Deploy != nil}
 	writes, err := e.Begin(ctx, st, intent, now, tx)
 	if err != nil {

@@ -97,7 +97,7 @@ func (s *Service) applyWaits(step change.Step) waits {
 		&renameWait{pool: pool},
 	}
 	if step.WatchesRequests && !step.IsOutsideTrial {
-		list = append(list, &requestWatch{service: s, pool: pool, title: "Changing the backend of " + pool})
+		list = append(list, &requestWatch{pool: pool, title: "Changing the backend of " + pool})
 	}
 	if step.AwaitsFirstRelease {
 		list = append(list, &firstReleaseWait{pool: pool})
@@ -111,7 +111,7 @@ func (s *Service) applyWaits(step change.Step) waits {
 func (s *Service) maintenanceWaits(step change.Step) waits {
 	list := waits{poolExists{s.Store, step.Pool}, &maintenanceWait{step: step}}
 	if step.WatchesRequests { // a release was deployed during the maintenance, when nothing could test it
-		list = append(list, &requestWatch{service: s, pool: step.Pool, title: "Ending the maintenance of " + step.Pool})
+		list = append(list, &requestWatch{pool: step.Pool, title: "Ending the maintenance of " + step.Pool})
 	}
 	if step.AwaitsChecks {
 		list = append(list, &checkRunWait{pool: step.Pool})

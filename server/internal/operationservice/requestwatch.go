@@ -5,46 +5,48 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/api"
-	"github.com/doproxy/doproxy/internal/model/judge"
 	"github.com/doproxy/doproxy/internal/model/release"
-	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/view"
 )
 
-// requestWatch waits for at least view.MinBackendWatch, and adds what the pool's clients then get to the evidence.
+// requestWatch waits for the result of a pool's RequestTrial, and adds it to the evidence.
 type requestWatch struct {
-	service *Service
-	pool    string
-	title   string
-	start   time.Time
+	pool  string
+	title string
+	start time.Time
 }
+
+// stall returns when the wait ends without a result. Each new leader begins again, so that is long after the end that it announces.
+func (w *requestWatch) stall() time.Time { return w.start.Add(2 * release.MaxRequestTrial) }
 
 func (w *requestWatch) evaluate(st *inventory.State, prior status, now time.Time) status {
 	if release.IsReopened(st, st.Rollouts.Get(w.pool)) { // the kept droplets would now hide the failures
 		const message = "most requests to its release have failed, so its kept droplets restart"
-		collapse := release.RecordOf(judge.Result{Failing: judge.Down, Basis: inventory.BasisClients, Message: message})
-		prior.op.Evidence = []*pb.Evidence{view.GuardEvidence(w.pool, collapse)}
-		return prior
+		return w.conclude(prior, &inventory.GuardResult{
+			Verdict: inventory.VerdictFailed, Basis: inventory.BasisClients, Message: message, IsOutage: true,
+		})
 	}
 
-	watching := inProgress(api.PoolName(w.pool), w.title)
+	p := st.Pools.Get(w.pool)
 	w.start = cmp.Or(w.start, now)
-	result := w.service.Views.JudgeBackend(st, st.Pools.Get(w.pool), w.start, now)
-	if result.Verdict == judge.Pending {
+	isPending := p.RequestTrial.IsPending()
+	switch {
+	case isPending && now.Before(w.stall()) && !p.IsInMaintenance():
+		watching := inProgress(api.PoolName(w.pool), w.title)
 		watching.Message = "checking that requests still succeed"
-		watching.Wait = awaitEvidence(result.Message, result.Until)
-		return status{op: watching, next: timing.Sooner(result.Until, now.Add(view.TrafficPeriod))}
+		watching.Wait = awaitEvidence("enough requests to judge the change", w.start.Add(release.MaxRequestTrial))
+		return status{op: watching, next: w.stall()}
+	case isPending, p.RequestTrial == nil, p.RequestTrial.Result == nil: // the nodes' reports decide
+		return w.conclude(prior, &inventory.GuardResult{Verdict: inventory.VerdictInconclusive, Message: "its requests were not compared"})
 	}
+	return w.conclude(prior, p.RequestTrial.Result)
+}
 
-	record := release.RecordOf(result)
-	isInDoubt := record.Verdict == inventory.VerdictFailed || now.Sub(w.start) >= view.MaxBackendWatch
-	if !isInDoubt {
-		w.service.Views.AcceptBackend(w.pool, w.start)
-	}
+func (w *requestWatch) conclude(prior status, result *inventory.GuardResult) status {
 	if result.Basis != "" || len(prior.op.GetEvidence()) == 0 { // without clients, the probes say more
-		prior.op.Evidence = []*pb.Evidence{view.GuardEvidence(w.pool, record)}
+		prior.op.Evidence = []*pb.Evidence{view.GuardEvidence(w.pool, result)}
 	}
 	return prior
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/internal/model/timing"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
@@ -48,6 +49,9 @@ func (s *Service) endMaintenance(st *inventory.State, p *inventory.Pool, caller 
 	} else {
 		next.CheckRun = withoutOpening(p.CheckRun)
 		d.Event = &ended.Events[0]
+	}
+	if step.WatchesRequests {
+		next.RequestTrial = release.TrialAfterMaintenance(p, timing.StampNow())
 	}
 
 	steps := []change.Step{step}

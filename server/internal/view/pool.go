@@ -10,7 +10,6 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/running"
-	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/condition"
@@ -20,14 +19,8 @@ import (
 
 // Builder builds the messages that need cached hashes. The zero value is ready for concurrent use.
 type Builder struct {
-	// HasRequests reports whether this node has had requests for a pool in the last seconds. It is nil if that is unknown.
-	HasRequests func(pool string) bool
-	// Outcomes returns a copy of what became of this node's latest requests to a pool. It is nil if that is unknown.
-	Outcomes func(pool string) verdict.Window
-
-	etags    poolETags
-	hashes   templateHashes
-	unproven unprovenBackends
+	etags  poolETags
+	hashes templateHashes
 }
 
 // poolETags caches etags and redacted templates, so that each status and list does not hash the user data again.
