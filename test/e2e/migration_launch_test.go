@@ -24,7 +24,7 @@ var (
 //test:tier release
 //test:part etcd
 func TestMigrationByLaunch(t *testing.T) {
-	moveSite(t, func(user *etcdSite) string {
+	moveSite(t, namesake, func(user *etcdSite) string {
 		said := user.confirmed(user.guide(migrationLaunch))
 		user.wantIn(said, "curl http://"+user.account()["addresses"][0]+"/")
 		user.wantIn(user.typed(user.guide(migrationLaunch)), "droplet close")
@@ -39,7 +39,7 @@ func TestMigrationByLaunch(t *testing.T) {
 //test:tier release
 //test:part machines
 func TestMigrationByLaunchOnRaft(t *testing.T) {
-	moveSite(t, func(user *etcdSite) string { return user.confirmed("doproxy launch doproxy.yml") })
+	moveSite(t, namesake, func(user *etcdSite) string { return user.confirmed("doproxy launch doproxy.yml") })
 }
 
 // TestMigrationByImport launches a cluster without the inventory, and imports that afterwards.
@@ -48,21 +48,25 @@ func TestMigrationByLaunchOnRaft(t *testing.T) {
 //test:tier release
 //test:part etcd
 func TestMigrationByImport(t *testing.T) {
-	moveSite(t, func(user *etcdSite) string {
+	moveSite(t, "auto-nginx-1", func(user *etcdSite) string {
 		user.typed("mv inventory droplets; : >inventory")
 		return user.confirmed(user.guide(migrationLaunch)) + user.typed("doproxy droplet import --yes droplets 2>&1")
 	})
 }
 
-// moveSite moves a site of the script under load, and then closes its droplets. begin starts the new cluster, and returns its output.
-func moveSite(t *testing.T, begin func(user *etcdSite) string) {
+// namesake is the name of the first droplet, which the script reuses after a delete. Only launch renames it.
+const namesake = "auto-nginx-0"
+
+// moveSite moves a site of the script under load, and then closes its droplets. second is the name of its second droplet. begin starts
+// the new cluster, and returns its output.
+func moveSite(t *testing.T, second string, begin func(user *etcdSite) string) {
 	t.Helper()
 	withoutLag := func(o *dosim.Options) { o.GetLag = 0 } // the script's droplets are read as soon as they are created
 	user := &etcdSite{launchedSite: launchedSite{laptop: newLaptopWith(t, withoutLag)}}
 	s := newScriptSite(t, user.cloud)
 	old := s.boot("old-lb")[0]
 	s.serveByScript(old, "auto-nginx-0")
-	backend := s.addMachineBackend(old, "auto-nginx-0") // the script reuses names after a delete
+	backend := s.addMachineBackend(old, second)
 	for _, name := range []string{"doproxy.yml", "inventory", "user-data.yml", "haproxy.cfg"} {
 		user.write(name, old.Run("cat", scriptDirectory+"/"+name)+"\n")
 	}

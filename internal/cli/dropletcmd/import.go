@@ -178,7 +178,7 @@ func (f *importer) follow(operation string) error {
 		for _, c := range m.GetConditions() {
 			if !warned[c.GetKey()] {
 				warned[c.GetKey()] = true
-				f.warnOfDelay(c.GetMessage())
+				f.warnOfDelay(view.WithFix(c.GetMessage(), c.GetFix()))
 			}
 		}
 		lacksItems := len(m.GetItems()) == 0 && m.GetState() != doproxyv1.Operation_STATE_SUCCEEDED
