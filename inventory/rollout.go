@@ -235,6 +235,9 @@ type Generation struct {
 	Failure string `json:"failure,omitempty"`
 	// FailureReason is the kind of evidence behind Failure. Older records lack it.
 	FailureReason string `json:"failure_reason,omitempty"`
+	// FailedPool is the pool that Failure and FailureLog are from, if the generation was rolled back with its group. Older records lack
+	// it, so read it with release.FailedPool.
+	FailedPool string `json:"failed_pool,omitempty"`
 	// FailureLog has the last log lines of the droplet that Failure names.
 	FailureLog []string `json:"failure_log,omitempty"`
 	// LastLines is the end of one droplet's log, if the generation failed or was rolled back without a FailureLog. It may be about

@@ -18,16 +18,21 @@ func TestLogOfALinkedPoolNeedsAccessToIt(t *testing.T) {
 	log := []string{"booting", "KeyError"}
 	failure := &api.Error{Code: codes.Aborted, Reason: api.ReasonOverridden, Metadata: map[string]string{api.MetadataLog: "booting\nKeyError"}}
 	for _, c := range []struct {
-		failure, pools string
-		want           bool
+		failure, failedPool, pools string
+		want                       bool
 	}{
-		{"in pool jobs, jobs-1 crashed", "shop", false},
-		{"in pool jobs, jobs-1 crashed", "shop jobs", true},
-		{"in pool shop, shop-1 crashed", "shop", true},
-		{"shop-1 crashed", "shop", true},
+		{"a worker crashed", "jobs", "shop", false},
+		{"a worker crashed", "jobs", "shop jobs", true},
+		{"shop-1 crashed", "shop", "shop", true},
+		{"shop-1 crashed", "", "shop", true},
+		// These are records of aa59ee90.
+		{"in pool jobs, jobs-1 crashed", "", "shop", false},
+		{"in pool jobs, jobs-1 crashed", "", "shop jobs", true},
+		{"in pool shop, shop-1 crashed", "", "shop", true},
 	} {
 		st := &inventory.State{}
-		st.Generations.Set("shop/2", &inventory.Generation{Pool: "shop", Number: 2, Failure: c.failure, FailureLog: log})
+		g := &inventory.Generation{Pool: "shop", Number: 2, Failure: c.failure, FailedPool: c.failedPool, FailureLog: log}
+		st.Generations.Set("shop/2", g)
 		caller := Identity{Role: inventory.RoleOperator, Pools: strings.Fields(c.pools)}
 		for name, response := range map[string]any{
 			"pool":    caller.Limit(st, &pb.Pool{StartFailure: &pb.StartFailure{Log: log}}),

@@ -78,6 +78,7 @@ func TestLinkedPoolThatHasCompletedRollsBackWithTheOthers(t *testing.T) {
 		s.script("jobs", "v2", takesNoJobs)
 		s.expect(5, "deploy shop shop:v2", "in pool jobs")
 		time.Sleep(3 * time.Minute)
+		s.wantList("the pool that failed", []string{s.State().Generation("shop", 2).FailedPool}, "jobs")
 		for _, pool := range []string{"shop", "api", "jobs"} {
 			s.wantList(pool, s.running(pool), "v1")
 		}

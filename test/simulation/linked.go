@@ -89,7 +89,7 @@ func (g *group) check(state *inventory.State) {
 		g.served[image] = g.served[image] || isRun || source.Desired == 0
 	}
 	if failed := state.Generation(pool, release.CurrentRollout(state, source).Generation-1); failed != nil {
-		w.reached[GroupRolledBack] = w.reached[GroupRolledBack] || strings.HasPrefix(failed.Failure, "in pool "+linkedPool)
+		w.reached[GroupRolledBack] = w.reached[GroupRolledBack] || failed.FailedPool == linkedPool
 	}
 
 	r, image := release.CurrentRollout(state, linked), linked.Template.Container.Image

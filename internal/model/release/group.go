@@ -39,9 +39,7 @@ func Follow(st *inventory.State, p *inventory.Pool, now time.Time) Writes {
 		return w
 	}
 	if target, failed := GroupFailure(st, p); failed != nil {
-		message := groupFailurePrefix + failed.Pool + ", " + failed.Failure
-		decision := Decision{Reason: Reason(failed.FailureReason), Message: message, Log: failed.FailureLog}
-		return revert(st, p, target, decision, now)
+		return revertGroup(st, p, target, failed, now)
 	}
 	if mustHoldAgain(st, p) {
 		next := *p
@@ -57,15 +55,28 @@ func Follow(st *inventory.State, p *inventory.Pool, now time.Time) Writes {
 	return forwardWhileEmpty(st, p)
 }
 
-// groupFailurePrefix precedes the name of the pool that failed in the Failure of its source. It is part of the stored format, because
-// the records of released versions say nowhere else whose log they have.
+// revertGroup rolls a source back to a target because a generation in its group has failed. The source keeps that generation's log.
+func revertGroup(st *inventory.State, source *inventory.Pool, target, failed *inventory.Generation, now time.Time) Writes {
+	message := groupFailurePrefix + failed.Pool + ", " + failed.Failure
+	w := revert(st, source, target, Decision{Reason: Reason(failed.FailureReason), Message: message, Log: failed.FailureLog}, now)
+	w.Ended.FailedPool = failed.Pool
+	return w
+}
+
+// groupFailurePrefix precedes the name of the pool that failed in the Failure of its source. It must stay while aa59ee90 may run beside
+// this version: that one does not know Generation.FailedPool, and decides by these words who may read the log.
 const groupFailurePrefix = "in pool "
 
 // FailedPool returns the pool that a generation's Failure and FailureLog are from: its own, or a linked one.
 func FailedPool(g *inventory.Generation) string {
+	return cmp.Or(g.FailedPool, legacyFailedPool(g), g.Pool)
+}
+
+// legacyFailedPool returns the pool that aa59ee90 has named in a group's failure, or "". Its records say nowhere else whose log they have.
+func legacyFailedPool(g *inventory.Generation) string {
 	rest, isOfGroup := strings.CutPrefix(g.Failure, groupFailurePrefix)
 	if !isOfGroup {
-		return g.Pool
+		return ""
 	}
 	pool, _, _ := strings.Cut(rest, ",")
 	return pool
