@@ -125,6 +125,8 @@ const (
 type Boot struct {
 	State   BootState `json:"state"`
 	Message string    `json:"message"`
+	// IsUnheard means that the droplet's unit has not responded yet, so that Message explains nothing. Older records lack it.
+	IsUnheard bool `json:"unheard,omitempty"`
 	// HasExited means that the application has exited at least once.
 	HasExited bool `json:"exited,omitempty"`
 	// ListensElsewhere means that the application runs, and that Message names the addresses that it listens on instead of its port.
@@ -148,6 +150,8 @@ type BootFailure struct {
 	Generation int64    `json:"generation,omitempty"`
 	Message    string   `json:"message"`
 	Log        []string `json:"log,omitempty"`
+	// IsSuperseded means that the pool's Reason is about a later create, which DigitalOcean did not accept. Older records lack it.
+	IsSuperseded bool `json:"superseded,omitempty"`
 }
 
 // FatalBootFailure returns the pool's boot failure if the current template is at fault rather than one droplet: none of its droplets

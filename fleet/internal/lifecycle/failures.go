@@ -185,6 +185,7 @@ func (pr *poolReconciler) recordThrottling() {
 	pool.RetryAt = until
 	if pr.streak.failure == nil && pr.pool.Stored().EarlyDeath == "" && pool.Stopped.IsZero() {
 		pool.Reason, pool.RefusedField = cloud.ErrThrottled.Error(), ""
+		pool.BootFailure = superseded(pool.BootFailure)
 	}
 }
 
@@ -236,9 +237,19 @@ func (pr *poolReconciler) lastBootFailure() *inventory.BootFailure {
 	isServing := func(d *inventory.Droplet) bool { return d.Phase == inventory.Serving }
 	hasAlternative := release.Fallback(st, p.Record()) != nil || slices.ContainsFunc(st.PoolDroplets(p.Name()), isServing)
 	if pr.streak.failure.Type == condition.PoolRefused && !hasAlternative {
-		return p.Record().BootFailure
+		return superseded(p.Record().BootFailure)
 	}
 	return pr.streak.boot
+}
+
+// superseded returns a copy of a boot failure that is no longer the pool's latest failure, or nil for nil.
+func superseded(f *inventory.BootFailure) *inventory.BootFailure {
+	if f == nil {
+		return nil
+	}
+	next := *f
+	next.IsSuperseded = true
+	return &next
 }
 
 // clearReplacedTokenError ends a backoff that the previous API token caused, so that the new one is tried before it is blamed.

@@ -29,7 +29,7 @@ var (
 	bootRunning    = inventory.Boot{State: inventory.BootHeld, Message: "running the release command"}
 	bootStopped    = inventory.Boot{State: inventory.BootAbandoned, Message: "its release command did not succeed"}
 	bootSuperseded = inventory.Boot{State: inventory.BootAbandoned, Message: "its release was superseded"}
-	bootUnheard    = inventory.Boot{State: inventory.BootProgressing, Message: "booting"}
+	bootUnheard    = inventory.Boot{State: inventory.BootProgressing, Message: "booting", IsUnheard: true}
 )
 
 // bootOf returns the state of a booting droplet. It is nil if health checks tell as much.
@@ -95,7 +95,7 @@ func (in input) heldBoot(d *inventory.Droplet) *inventory.Boot {
 
 // silentBoot returns the state of a droplet whose unit does not respond.
 func (in input) silentBoot(d *inventory.Droplet, o observation) *inventory.Boot {
-	isExplained := d.Boot != nil && d.Boot.Message != bootUnheard.Message
+	isExplained := d.Boot != nil && !d.Boot.IsUnheard
 	if in.elapsed(d.Active, o.heard) < silenceGrace && (isExplained || !in.isNearDeadline(d)) {
 		return in.lastBoot(d)
 	}

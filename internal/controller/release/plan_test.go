@@ -121,3 +121,21 @@ func TestExcerpt(t *testing.T) {
 		t.Errorf("got %d bytes: %q", len(text), text)
 	}
 }
+
+func TestSilentUnitIsExplainedBeforeTheDeadline(t *testing.T) {
+	for name, test := range map[string]struct {
+		boot inventory.Boot
+		want string
+	}{
+		"never heard": {inventory.Boot{Message: "starting up", IsUnheard: true}, "does not respond"},
+		"explained":   {inventory.Boot{Message: "pulling the image"}, "pulling the image"},
+	} {
+		in := waitingPool()
+		d := in.droplets()[0]
+		d.Since = in.now.Add(-time.Hour)
+		d.Boot = &test.boot
+		if got := in.silentBoot(d, observation{}).Message; !strings.Contains(got, test.want) {
+			t.Errorf("%s: got %q, want %q in it", name, got, test.want)
+		}
+	}
+}
