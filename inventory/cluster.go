@@ -366,6 +366,9 @@ type Condition struct {
 	// Fix is what a person can do about it: a command or a setting; empty when it
 	// passes by itself.
 	Fix string `json:"fix,omitempty"`
+	// FixKey identifies the remedy in Fix, whatever its words. A symptom that takes the fix of its cause takes the key too. Only the
+	// conditions of incidents are sure to have one, and those of older versions lack it.
+	FixKey string `json:"fix_key,omitempty"`
 	// Parameters are the facts in the message, for programs, by names that the
 	// documentation of Type gives.
 	Parameters map[string]string `json:"parameters,omitempty"`

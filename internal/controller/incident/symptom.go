@@ -2,7 +2,6 @@ package incident
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/control"
@@ -34,7 +33,7 @@ func isCovered(v control.View, i *inventory.Incident, ongoing []*inventory.Incid
 // isSameProblem reports whether a later condition is only another symptom of the problem that the first has announced.
 func isSameProblem(first, later inventory.Condition) bool {
 	entry := condition.Of(first.Type)
-	hasSameFix := later.Fix != "" && strings.Contains(first.Fix, later.Fix)
+	hasSameFix := later.FixKey != "" && later.FixKey == first.FixKey
 	if entry.Family != condition.Of(later.Type).Family && !hasSameFix { // what prolongs an outage has a fix of its own
 		return false
 	}

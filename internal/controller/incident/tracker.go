@@ -158,6 +158,7 @@ func (t *tracker) update(
 		if next.IsSilenced = isMuted; !isMuted {
 			current := newIncident(v.State, key, summarize(active[key]), i.Condition.Since).Condition
 			next.Condition.Message, next.Condition.Fix = current.Message, current.Fix
+			next.Condition.FixKey = current.FixKey
 			g = t.record(startedEvent(&next, ulid.Make().String(), v.Now.Add(v.WallAhead)))
 		}
 		g.Writes.Add(inventory.Put(t.keys, &next))

@@ -52,11 +52,11 @@ func addCause(st *inventory.State, p *inventory.Pool, c *inventory.Condition, pr
 	} else {
 		c.Message = prose.Sentences(c.Message, check, why)
 	}
-	remedy := cause.Fix
+	fix := remedyOf(st, cause)
 	if healthcheck.IsRateLimited(result) && !isCrashing { // new droplets would soon fail in the same way
-		remedy = healthcheck.Fix(result)
+		fix = remedy{"rate-limit/" + p.Name, healthcheck.Fix(result)}
 	}
-	c.Fix = cmp.Or(remedy, c.Fix)
+	setFix(c, cmp.Or(fix, remedyOf(st, *c)))
 	if isBlameless {
 		return
 	}
@@ -66,7 +66,7 @@ func addCause(st *inventory.State, p *inventory.Pool, c *inventory.Condition, pr
 		adviseBeyondLimit(st, p, c, now)
 	}
 	// Those fixes only say where to look, while any other cause knows its remedy.
-	if lacksRemedy := remedy == "" || isCrashing; lacksRemedy && c.Fix != "" {
+	if lacksRemedy := fix.text == "" || isCrashing; lacksRemedy && c.Fix != "" {
 		adviseOnRelease(st, p, c, now)
 	}
 }
@@ -171,7 +171,7 @@ func addCreateFailures(st *inventory.State, problems []inventory.Condition) {
 		switch p := st.Pools.Get(c.Pool); {
 		case p == nil:
 		case c.Type == inventory.EventPoolBackoff:
-			c.Fix = cmp.Or(c.Fix, createFix(st, p))
+			setFix(c, cmp.Or(remedyOf(st, *c), createFix(st, p)))
 		case p.Desired > 0 && (c.Type == inventory.EventPoolEmpty || c.Type == inventory.EventPoolDown):
 			explainMissingDroplets(st, p, c, problems)
 		}
@@ -190,7 +190,7 @@ func explainMissingDroplets(st *inventory.State, p *inventory.Pool, c *inventory
 		c.Message = prose.Sentences(c.Message, problem.WithoutPool(cause.Message, p.Name))
 	}
 	if count, _ := CountServing(st, p.Name); count == 0 && (blocksCreates || !hasCause) {
-		c.Fix = cmp.Or(cause.Fix, createFix(st, p), c.Fix)
+		setFix(c, cmp.Or(remedyOf(st, cause), createFix(st, p), remedyOf(st, *c)))
 	}
 }
 
