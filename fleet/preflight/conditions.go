@@ -28,6 +28,7 @@ func (a *answer) conditions(s *inventory.State, p *inventory.Pool) []inventory.C
 			what = "DigitalOcean will reject new droplets of a variant"
 		}
 		c := newCondition(condition.TemplateUnusable, p, f.Field, fmt.Sprintf("%s: %s: %s", what, f.Field, f.Message))
+		c.Parameters[condition.ParameterReason] = f.Message
 		if !f.Temporary {
 			c.Fix = "change " + f.Field + " with `doproxy apply`"
 		}

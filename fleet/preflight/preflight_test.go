@@ -92,6 +92,9 @@ func TestDeletedImage(t *testing.T) {
 		a.change(func() { a.images = nil })
 		const want = "template.unusable pool web: DigitalOcean will reject new droplets: template.image: this account has no image 4711"
 		c.Until(2*time.Minute, "a condition", func() bool { return conditions() == want })
+		if got, want := c.Report().Conditions[0].Parameters["reason"], "this account has no image 4711"; got != want {
+			t.Errorf("got the reason %q, want %q", got, want)
+		}
 		a.change(func() { a.images = []string{"4711"} })
 		c.Until(2*time.Minute, "no condition", func() bool { return conditions() == "" })
 

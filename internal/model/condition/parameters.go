@@ -9,7 +9,7 @@ const (
 	ParameterHost      = "host"       // the name that a certificate or DNS record is for
 	ParameterMissing   = "missing"    // "true" if DigitalOcean has no such droplet, otherwise "false"
 	ParameterNodes     = "nodes"      // names of nodes, separated by commas
-	ParameterReason    = "reason"     // why the droplet was not imported
+	ParameterReason    = "reason"     // why the droplet was not imported, or the template's field cannot be used
 	ParameterRecordID  = "record_id"  // DigitalOcean's ID of a DNS record
 	ParameterVariant   = "variant"
 	ParameterWebhook   = "webhook"

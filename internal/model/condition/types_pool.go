@@ -228,7 +228,7 @@ var poolTypes = []Entry{
 		Meaning: "Creates will fail because the template names a missing resource, such as an image or SSH key. " +
 			"Existing droplets keep serving.",
 		Fix:        "Fix the field in the message.",
-		Parameters: []string{ParameterField},
+		Parameters: []string{ParameterField, ParameterReason},
 		Family:     Creation,
 		Guide:      Guide{Links: []Link{ToSize}},
 	},

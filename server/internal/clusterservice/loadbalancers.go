@@ -64,8 +64,7 @@ func (s *Service) checkSizeAndImage(ctx context.Context, st *inventory.State, wa
 	for _, c := range s.Forecaster.CheckTemplates(ctx, st, probe) {
 		field := strings.TrimPrefix(c.Parameters[condition.ParameterField], "template.")
 		if c.Type == condition.TemplateUnusable && c.Fix != "" && changed[field] != "" {
-			_, why, _ := strings.Cut(c.Message, "template."+field+": ")
-			return api.Invalid(balancersPrefix+field, changed[field], "cannot be used: "+why)
+			return api.Invalid(balancersPrefix+field, changed[field], "cannot be used: "+c.Parameters[condition.ParameterReason])
 		}
 	}
 	return nil
