@@ -34,8 +34,12 @@ func NeedsShell(line string) bool {
 
 // findShellSyntax returns a conflict for each of a container's commands that is written for a shell, and gets none.
 func findShellSyntax(pool string, c *inventory.Container) (all []Conflict) {
+	const unlessShell = ", unless the image's entrypoint is a shell"
 	check := func(key string, entrypoint, command []string) {
 		if word, problem := describeShellSyntax(entrypoint, command); problem != "" {
+			if len(entrypoint) == 0 {
+				problem += unlessShell
+			}
 			all = append(all, Conflict{Pool: pool, Field: "template.container." + key, Value: strconv.Quote(word), Message: problem})
 		}
 	}
@@ -51,8 +55,6 @@ func findShellSyntax(pool string, c *inventory.Container) (all []Conflict) {
 	return all
 }
 
-const unlessShell = ", unless the image's entrypoint is a shell"
-
 // describeHealthCommand is describeShellSyntax for a command that does not pass through the entrypoint, and may be copied from Compose.
 func describeHealthCommand(command []string) (word, problem string) {
 	switch word = cmp.Or(command...); word {
@@ -61,8 +63,7 @@ func describeHealthCommand(command []string) (word, problem string) {
 	case "CMD-SHELL":
 		return word, "is Docker's syntax, and no program: replace it with sh, -c"
 	}
-	word, problem = describeShellSyntax(nil, command)
-	return word, strings.TrimSuffix(problem, unlessShell)
+	return describeShellSyntax(nil, command)
 }
 
 // describeShellSyntax returns the first word of a command that only a shell would understand, and what to do. Both may be empty.
@@ -81,11 +82,11 @@ func describeShellSyntax(entrypoint, command []string) (word, problem string) {
 	case len(entrypoint) > 0:
 		return word, literal + "write the final arguments, or make entrypoint and this list together read " + useShell
 	case isWholeLine:
-		return command[0], "is one argument, and no shell splits it: list the arguments one by one, or write " + useShell + unlessShell
+		return command[0], "is one argument, and no shell splits it: list the arguments one by one, or write " + useShell
 	case assignment.MatchString(command[0]):
-		return assignment.FindString(command[0]) + "…", literal + "move the variable to env, or write " + useShell + unlessShell
+		return assignment.FindString(command[0]) + "…", literal + "move the variable to env, or write " + useShell
 	case word != "":
-		return word, literal + "write " + useShell + unlessShell
+		return word, literal + "write " + useShell
 	}
 	return "", ""
 }

@@ -160,8 +160,10 @@ func WithDroplets(findings []Finding, droplets []*pb.Droplet, pools ...*pb.Pool)
 
 // isCheckQuoted reports whether a problem of a droplet's pool has the result with which it fails its health check on all nodes.
 func isCheckQuoted(findings []Finding, d *pb.Droplet) bool {
-	result, failsEverywhere := strings.CutPrefix(failingCheck(d), "health check fails: ")
-	if !failsEverywhere || d.GetReason() != "" {
+	result, onlyOn := failedCheckResult(d)
+	failsEverywhere := result != "" && len(onlyOn) == 0
+	hasOtherReason := d.GetReason() != "" || d.GetHealthFailure() != ""
+	if !failsEverywhere || hasOtherReason {
 		return false
 	}
 	return slices.ContainsFunc(findings, func(f Finding) bool { return f.About == d.GetPool() && strings.Contains(f.Message, result) })
@@ -234,27 +236,44 @@ func causes(droplets []*pb.Droplet, why func(*pb.Droplet) string) (all []cause) 
 
 // failingCheck says why a booting or serving droplet fails its health check. It returns "" if no node has seen a check fail.
 func failingCheck(d *pb.Droplet) string {
-	isBooting := d.GetPhase() == pb.Phase_PHASE_BOOTING
-	if !isBooting && d.GetPhase() != pb.Phase_PHASE_SERVING || d.GetStatus() != "active" && d.GetStatus() != api.StatusMember {
-		return ""
-	}
-	if d.GetHealthFailure() != "" {
+	if isChecked(d) && d.GetHealthFailure() != "" {
 		return d.GetHealthFailure()
 	}
-	why, nodes := "", []string(nil)
+	result, onlyOn := failedCheckResult(d)
+	switch {
+	case result == "":
+		return ""
+	case len(onlyOn) > 0: // it may be that node, or the network
+		return "health check fails on " + List(onlyOn) + ": " + result
+	}
+	return "health check fails: " + result
+}
+
+// isChecked reports whether a droplet is expected to pass its health check, now or once it has booted.
+func isChecked(d *pb.Droplet) bool {
+	isStaying := d.GetPhase() == pb.Phase_PHASE_BOOTING || d.GetPhase() == pb.Phase_PHASE_SERVING
+	isOn := d.GetStatus() == "active" || d.GetStatus() == api.StatusMember
+	return isStaying && isOn
+}
+
+// failedCheckResult returns the result with which a droplet fails the nodes' health check, or "". If a serving droplet does not fail on
+// all nodes, onlyOn has those on which it does.
+func failedCheckResult(d *pb.Droplet) (result string, onlyOn []string) {
+	if !isChecked(d) {
+		return "", nil
+	}
+
+	var nodes []string
 	for _, h := range d.GetHealth() {
 		if h.GetHealth() == "down" {
-			why, nodes = cmp.Or(why, healthcheck.Describe(h.GetCheck(), 0)), append(nodes, ID(h.GetNode()))
+			result = cmp.Or(result, healthcheck.Describe(h.GetCheck(), 0))
+			nodes = append(nodes, ID(h.GetNode()))
 		}
 	}
-	if why == "" {
-		return ""
+	if d.GetPhase() == pb.Phase_PHASE_SERVING && len(nodes) < int(d.GetNodesLive()) {
+		return result, nodes
 	}
-	where := ""
-	if !isBooting && len(nodes) < int(d.GetNodesLive()) { // it may be that node, or the network
-		where = " on " + List(nodes)
-	}
-	return "health check fails" + where + ": " + why
+	return result, nil
 }
 
 // CostOf adds up prices an hour, in millionths of a US dollar, and counts the droplets without one.

@@ -22,3 +22,11 @@ func TestStoreAccessError(t *testing.T) {
 		}
 	}
 }
+
+func TestUnknownOutcomeWithoutStoreClaimsNothingAboutTraffic(t *testing.T) {
+	const want = "the store timed out and may have lost its quorum: the change may or may not have been made: " +
+		"retry with the same request id, which is idempotent; move it by hand"
+	if got := WithoutStore(CommitFailed(inventory.ErrUnavailable, "r1"), "move it by hand").Error(); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -59,14 +59,22 @@ func CommitFailed(err error, requestID string) error {
 	if errors.Is(err, inventory.ErrNotMember) || errors.Is(err, inventory.ErrRejected) {
 		return err
 	}
-	fix := "check doproxy status before retrying; retries with a request id are idempotent"
-	if requestID != "" {
-		fix = "retry with the same request id, which is idempotent"
-	}
 	return &api.Error{Code: codes.Unavailable, Reason: api.ReasonOutcomeUnknown, Retry: 2 * time.Second, Cause: err,
-		Message: "the store timed out and may have lost its quorum: the change may or may not have been made; " +
-			trafficUnaffected + ": " + fix,
-		Metadata: map[string]string{"request_id": requestID}}
+		Message:  commitTimedOut + "; " + trafficUnaffected + ": " + retryFix(requestID),
+		Metadata: map[string]string{metadataRequestID: requestID}}
+}
+
+const (
+	commitTimedOut    = "the store timed out and may have lost its quorum: the change may or may not have been made"
+	metadataRequestID = "request_id"
+)
+
+// retryFix says how to retry a commit whose outcome is unknown. requestID may be empty.
+func retryFix(requestID string) string {
+	if requestID == "" {
+		return "check doproxy status before retrying; retries with a request id are idempotent"
+	}
+	return "retry with the same request id, which is idempotent"
 }
 
 // WithoutStore adds another way to the error of a request that the store has failed, and withdraws its claim about traffic. It is for
@@ -82,7 +90,7 @@ func WithoutStore(err error, otherWay string) error {
 		changed.Claim = api.NothingChanged
 		changed.Advice = strings.TrimPrefix(e.Advice+"; "+otherWay, "; ")
 	} else {
-		changed.Message = strings.Replace(e.Message, "; "+trafficUnaffected, "", 1) + "; " + otherWay
+		changed.Message = commitTimedOut + ": " + retryFix(e.Metadata[metadataRequestID]) + "; " + otherWay
 	}
 	return &changed
 }
