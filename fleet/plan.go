@@ -50,12 +50,14 @@ func Plan(in Input) Decision {
 	pools = capacity.MakeRoom(view, pools, limits, usage)
 	queue.AdmitReads(pools)
 
+	swaps := rollout.CompleteSwaps(pools, &in.evidence)
+
 	verified, differences := verify(view, notes, reconciled.IsInvestigating)
 	reportQuarantine(view, notes)
 	reportPauses(view, notes)
 	reportClock(view, notes)
 	return Decision{
-		Groups: slices.Concat(members, reconciled.Rebuilt, queue.Groups, draft.Transactions(pools)),
+		Groups: slices.Concat(members, reconciled.Rebuilt, queue.Groups, draft.Transactions(pools), swaps),
 
 		Deletes: queue.Deletes, BatchSteps: queue.BatchSteps, Adopts: queue.Adopts, PowerOns: queue.PowerOns,
 		Gets: queue.Gets, List: queue.List, Prices: queue.Prices, SSHKeys: queue.SSHKeys,

@@ -59,7 +59,7 @@ func TestPendingRoutes(t *testing.T) {
 			c.apply(routed("next", 1, "c.test"))
 			c.put(&inventory.Droplet{Name: "next-0", Pool: "next", ID: 7, Phase: inventory.Serving})
 			move(c, routed("next", 1, "a.test"))
-		}, "[]"},
+		}, kept},
 		"a pool with access rules that the old one lacks": {func(c *cluster) {
 			next := routed("next", 1, "a.test")
 			next.Backend.Access = []*pb.AccessRule{{Allow: []string{"cloudflare"}}}

@@ -25,19 +25,6 @@ const (
 	toGreen     = ", split: [{pool: green, weight: 100}]"
 )
 
-// A probe would keep the preview host on the pool that serves production.
-//
-//test:tier core
-func TestSwapAwayFromAFailingPoolIsImmediate(t *testing.T) {
-	run(t, routed("shop", "hosts: [preview.test]", "min: 1")+routed("next", "hosts: [shop.test]", "min: 1"), func(s site) {
-		s.script("next", "v1", failsAll)
-		s.expect(0, s.applyPools(routed("shop", "hosts: [shop.test]", "min: 1"), routed("next", "hosts: [preview.test]", "min: 1")))
-		if got := s.State().Pools.Get("next").PendingRoutes; len(got) > 0 {
-			s.t.Errorf("got the pending routes %v, want none", got)
-		}
-	})
-}
-
 func TestAtOnceEndsTheWaitForAProbe(t *testing.T) {
 	run(t, shop("min: 1"), func(s site) {
 		s.script("next", "v2", dosim.Behaviour{HangsAt: "/orders"})

@@ -15,38 +15,69 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// advancePendingRoutes moves pending routes to a pool once it can serve them.
+// advancePendingRoutes moves pending routes to a pool once it can serve them. Those of a swap are left to CompleteSwaps.
 func advancePendingRoutes(p *draft.Proposal, evidence *Evidence) {
-	pool := p.Record()
+	s, pool := p.View.State, p.Record()
 	if len(pool.PendingRoutes) == 0 {
 		return
 	}
-	var requests, keepers []string
-	for _, r := range pool.PendingRoutes {
-		if r.From != pool.Name && p.View.State.Pools.Get(r.From) != nil {
-			requests, keepers = append(requests, r.Matcher.Describe(r.Host, r.Path)), append(keepers, r.From)
-		}
-	}
-	if keepers = lists.Set(keepers); len(keepers) == 0 {
+	if len(keepersOf(s, pool)) == 0 {
 		endMove(p.EditPool())
 		return
 	}
-	from := text.Plural(len(keepers), "pool ", "pools ") + text.FirstNames(keepers)
-	if held := holdOfRoutes(p.Pool, evidence, keepers); held != nil {
-		c := p.Notes.AddCondition(held.key+pool.Name, held.condition, pool.Name, "", fmt.Sprintf(
-			"requests for %s stay with %s until pool %s serves: %s", text.FirstNames(requests), from, pool.Name, held.why))
-		c.Fix = held.fix
-		if held.evidence != "" {
-			c.Parameters = map[string]string{condition.ParameterEvidence: held.evidence}
+
+	if swap := swapOf(s, pool.Name); len(swap) > 0 && !servesAlone(s, pool) {
+		if held := holdOfSwap(p.Pool, evidence, swap); held != nil {
+			reportHold(p.Pool, held)
 		}
 		return
 	}
+	if held := holdOfRoutes(p.Pool, pool, evidence); held != nil {
+		reportHold(p.Pool, held)
+		return
+	}
+
+	message, parameters := describeMove(s, pool, evidence)
 	endMove(p.EditPool())
-	moved := p.AddEvent(condition.RouteMoved, fmt.Sprintf("requests for %s move from %s to pool %s",
-		text.FirstNames(requests), from, pool.Name))
-	if m := evidence.decidingMove(pool.Name); m != nil && m.hasPassed() {
-		moved.Message += "; the move is " + describeResult(m.result)
-		moved.Parameters = parametersOf(m.result)
+	p.AddEvent(condition.RouteMoved, message).Parameters = parameters
+}
+
+// keepersOf returns the sorted pools that keep routes for a pool.
+func keepersOf(s *inventory.State, taker *inventory.Pool) []string {
+	return lists.Set(lists.Map(keptRoutes(s, taker), func(r inventory.PendingRoute) string { return r.From }))
+}
+
+// keptRoutes returns those of a pool's pending routes that another pool has.
+func keptRoutes(s *inventory.State, taker *inventory.Pool) []inventory.PendingRoute {
+	return slices.DeleteFunc(slices.Clone(taker.PendingRoutes), func(r inventory.PendingRoute) bool {
+		return r.From == taker.Name || s.Pools.Get(r.From) == nil
+	})
+}
+
+// describeKept names the requests of a pool's pending routes, and the pools that keep them.
+func describeKept(s *inventory.State, taker *inventory.Pool) (requests, from string) {
+	routes := lists.Map(keptRoutes(s, taker), func(r inventory.PendingRoute) string { return r.Matcher.Describe(r.Host, r.Path) })
+	keepers := keepersOf(s, taker)
+	return text.FirstNames(routes), text.Plural(len(keepers), "pool ", "pools ") + text.FirstNames(keepers)
+}
+
+// describeMove returns the event's message and parameters for a pool that takes its pending routes.
+func describeMove(s *inventory.State, taker *inventory.Pool, evidence *Evidence) (message string, parameters map[string]string) {
+	requests, from := describeKept(s, taker)
+	message = fmt.Sprintf("requests for %s move from %s to pool %s", requests, from, taker.Name)
+	if m := evidence.decidingMove(taker.Name); m != nil && m.hasPassed() {
+		return message + "; the move is " + describeResult(m.result), parametersOf(m.result)
+	}
+	return message, nil
+}
+
+func reportHold(p *draft.Pool, held *routeHold) {
+	requests, from := describeKept(p.View.State, p.Record())
+	c := p.Notes.AddCondition(held.key+p.Name(), held.condition, p.Name(), "", fmt.Sprintf(
+		"requests for %s stay with %s until pool %s serves: %s", requests, from, p.Name(), held.why))
+	c.Fix = held.fix
+	if held.evidence != "" {
+		c.Parameters = map[string]string{condition.ParameterEvidence: held.evidence}
 	}
 }
 
@@ -68,26 +99,35 @@ func pendingHold(why string) *routeHold {
 	return &routeHold{key: "routes ", condition: condition.RoutePending, why: why}
 }
 
-// holdOfRoutes returns nil if a pool may take its pending routes.
-func holdOfRoutes(p *draft.Pool, evidence *Evidence, keepers []string) *routeHold {
+func blockedHold(why, fix string) *routeHold {
+	return &routeHold{key: "blocked routes ", condition: condition.RouteBlocked, why: why, fix: fix}
+}
+
+// servesAlone reports whether a pool has a serving droplet, and none of the pools that keep its routes has one.
+func servesAlone(s *inventory.State, taker *inventory.Pool) bool {
+	canKeep := func(pool string) bool { return len(serving.ServersOfRoutes(s, s.Pools.Get(pool))) > 0 }
+	return !slices.ContainsFunc(keepersOf(s, taker), canKeep) && len(serving.ServersOfRoutes(s, taker)) > 0
+}
+
+func hasHealthyReceiver(s *inventory.State, taker *inventory.Pool) bool {
+	return slices.ContainsFunc(serving.Receivers(taker), func(pool string) bool { return serving.IsHealthy(s, pool) })
+}
+
+// holdOfRoutes returns nil if taker may take its pending routes. p is the pool that is being planned, which may be another.
+func holdOfRoutes(p *draft.Pool, taker *inventory.Pool, evidence *Evidence) *routeHold {
 	s := p.View.State
-	canKeep := slices.ContainsFunc(keepers, func(pool string) bool { return len(serving.ServersOfRoutes(s, s.Pools.Get(pool))) > 0 })
-	servers := serving.ServersOfRoutes(s, p.Record())
-	servesAlone := !canKeep && len(servers) > 0
-	if servesAlone {
+	if servesAlone(s, taker) {
 		return nil
 	}
 
-	m := evidence.decidingMove(p.Name())
-	isUp := func(pool string) bool { return serving.IsHealthy(s, pool) }
-	if m != nil && m.isBlocked() && slices.ContainsFunc(serving.Receivers(p.Record()), isUp) {
-		why := "it passes its health check, but " + m.result.Message
-		return &routeHold{key: "blocked routes ", condition: condition.RouteBlocked, why: why, fix: fixOfBlock(m.taker)}
+	m := evidence.decidingMove(taker.Name)
+	if m != nil && m.isBlocked() && hasHealthyReceiver(s, taker) {
+		return blockedHold("it passes its health check, but "+m.result.Message, fixOfBlock(m.taker))
 	}
-	if p.Record().AcceptsRequestsEmpty() {
+	if taker.AcceptsRequestsEmpty() {
 		return nil
 	}
-	if why, fix := reasonToKeepRoutes(p, servers); why != "" {
+	if why, fix := reasonToKeepRoutes(p.View, taker); why != "" {
 		held := pendingHold(why)
 		held.fix = fix
 		return held
@@ -100,10 +140,10 @@ func holdOfRoutes(p *draft.Pool, evidence *Evidence, keepers []string) *routeHol
 		}
 		return held
 	}
-	if p.Notes.WaitUntil(evidence.sharedMoveTime(p.Name())) {
+	if p.Notes.WaitUntil(evidence.sharedMoveTime(taker.Name)) {
 		return pendingHold(fmt.Sprintf("waiting up to %s for the probes of other routes, which move together", moveInterval))
 	}
-	if s.StagedBackends.Get(p.Name()).IsProbed(p.Record()) { // the probe has passed with settings that only one node has
+	if s.StagedBackends.Get(taker.Name).IsProbed(taker) { // the probe has passed with settings that only one node has
 		return pendingHold("its backend change is still being tested")
 	}
 	return nil
@@ -131,22 +171,24 @@ func describeHold(r judge.Result) string {
 
 // reasonToKeepRoutes returns why the servers of a pool's routes cannot take the pending ones yet; empty if they can. Every node must find
 // one of them up.
-func reasonToKeepRoutes(p *draft.Pool, servers []*inventory.Droplet) (why, fix string) {
+func reasonToKeepRoutes(view *observe.View, taker *inventory.Pool) (why, fix string) {
 	switch {
-	case serving.AreRoutesAtZero(p.View.State.Pools, p.Record()):
-		return "it is scaled to 0", fmt.Sprintf("add droplets with `doproxy scale %s=N`", serving.Receivers(p.Record())[0])
-	case serving.AreRoutesStarting(p.View.State, p.Record()):
+	case serving.AreRoutesAtZero(view.State.Pools, taker):
+		return "it is scaled to 0", fmt.Sprintf("add droplets with `doproxy scale %s=N`", serving.Receivers(taker)[0])
+	case serving.AreRoutesStarting(view.State, taker):
 		return "its droplets are not ready", ""
 	}
-	for _, n := range p.View.State.SortedNodes() {
+
+	servers := serving.ServersOfRoutes(view.State, taker)
+	for _, n := range view.State.SortedNodes() {
 		isUp := func(d *inventory.Droplet) bool { return n.Health(d).Health == inventory.Up }
 		// A node that rejects its configuration keeps its routes in any case, and one that reaches no droplet serves neither pool.
-		isWorking := n.HAProxy == observe.HAProxyRunning && n.ErrorFor(p.Name()) == "" && !slices.Contains(p.View.Nodes.CutOff, n)
+		isWorking := n.HAProxy == observe.HAProxyRunning && n.ErrorFor(taker.Name) == "" && !slices.Contains(view.Nodes.CutOff, n)
 		if isWorking && !slices.ContainsFunc(servers, isUp) {
 			return n.Name + " reports none of its droplets as healthy", ""
 		}
 	}
-	if !slices.ContainsFunc(servers, func(d *inventory.Droplet) bool { return p.View.Nodes.CountHealth(d, inventory.Up) > 0 }) {
+	if !slices.ContainsFunc(servers, func(d *inventory.Droplet) bool { return view.Nodes.CountHealth(d, inventory.Up) > 0 }) {
 		return "no node reports any of its droplets as healthy", ""
 	}
 	return "", ""

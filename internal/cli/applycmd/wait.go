@@ -133,6 +133,8 @@ func (p *stepPrinter) showNext() error {
 		p.s.Warnf("%s", step.GetSubject())
 	case change.Release, change.PartialRelease:
 		p.printRelease(step, last)
+	case change.Named: // a move of routes away from this pool
+		p.printEvidence(last)
 	case change.Apply:
 		if p.res.GetCreated() && p.res.GetPool().GetMembers() == nil && len(last.GetEvidence()) > 0 {
 			return p.printFirstRelease(step.GetPool(), output.Sanitized(last.GetEvidence()[0]))

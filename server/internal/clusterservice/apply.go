@@ -251,7 +251,7 @@ func (s *Service) decideApply(ctx context.Context, st *inventory.State, a applyR
 		return d, err
 	}
 	if !dryRun {
-		if err := s.Editor.SerializeClaims(ctx, st, plan.pools, &d.Txn); err != nil {
+		if err := s.Editor.SerializeClaims(ctx, st, a.pools, plan.pools, &d.Txn); err != nil {
 			return d, err
 		}
 	}
@@ -285,7 +285,7 @@ func (s *Service) decideApply(ctx context.Context, st *inventory.State, a applyR
 		}
 		plan.responses, d.Events, changed = append(plan.responses, m), append(d.Events, event), append(changed, response.Pool)
 	}
-	s.Editor.WarnOfReroutes(changed, st, plan.pools...)
+	s.Editor.WarnOfReroutes(changed, st, a.pools, plan.pools)
 	if err := s.Store.CheckCapacity(st, d.Txn.Ops); err != nil {
 		return d, err
 	}

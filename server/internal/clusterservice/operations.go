@@ -9,6 +9,7 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/txn"
@@ -41,11 +42,34 @@ func (r *applyRun) operationOf(st *inventory.State, d txn.Decision[applyPlan]) (
 		}
 	}
 
+	steps := map[string][]change.Step{}
 	for _, pool := range r.whole.poolNames {
-		o.Steps = append(o.Steps, r.service.Views.PoolSteps(after, asked[pool], responses[pool].GetPool())...)
+		steps[pool] = r.service.Views.PoolSteps(after, asked[pool], responses[pool].GetPool())
+	}
+	for i, pool := range r.whole.poolNames {
+		if len(steps[pool]) > 0 {
+			o.Steps = append(o.Steps, movesFrom(after, pool, r.whole.poolNames[i+1:], steps)...)
+			o.Steps = append(o.Steps, steps[pool]...)
+		}
 	}
 	o.Steps = append(o.Steps, change.ForSettings(r.whole.settings.GetSettings(), api.SettingsToProto(after.Meta, after.Settings, false))...)
 	return o, nil
+}
+
+// movesFrom returns the steps by which a pool waits until later pools of its request have taken its routes, so that it does not report
+// success ahead of a blocked move. Pools that have more to do first, such as a boot or a rollout, are left to their own steps.
+func movesFrom(st *inventory.State, pool string, later []string, steps map[string][]change.Step) (moves []change.Step) {
+	isKept := func(r inventory.PendingRoute) bool { return r.From == pool }
+	for _, name := range later {
+		taker := st.Pools.Get(name)
+		if taker == nil || !slices.ContainsFunc(taker.PendingRoutes, isKept) || serving.AreRoutesStarting(st, taker) {
+			continue
+		}
+		if own := steps[name]; len(own) > 0 && own[0].Kind == change.Apply && !own[0].IsOutsideTrial {
+			moves = append(moves, change.ForOperation(pool, "pools", name, api.OperationApply))
+		}
+	}
+	return moves
 }
 
 // requestedSections returns settings that have the sections which an update sets or clears.

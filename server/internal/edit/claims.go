@@ -96,15 +96,12 @@ func CheckClaims(v *api.Violations, c Claims, spec inventory.PoolSpec, prefix st
 
 // SerializeClaims makes transactions that change routes conflict with each other, so that two pools cannot claim a route concurrently.
 // It also adds the resulting pending routes, which other changes of a backend can end too.
-func (e *Editor) SerializeClaims(ctx context.Context, st *inventory.State, next []*inventory.Pool, tx *inventory.Txn) error {
-	same := func(p *inventory.Pool) bool {
-		old := st.Pools.Get(p.Name)
-		return old != nil && slices.Equal(routing.Claims(&old.PoolSpec), routing.Claims(&p.PoolSpec))
-	}
-	if !slices.ContainsFunc(next, func(p *inventory.Pool) bool { return !same(p) || affectsPendingRoutes(st, p) }) {
+func (e *Editor) SerializeClaims(ctx context.Context, st *inventory.State, asked []*PoolRequest, next []*inventory.Pool, tx *inventory.Txn,
+) error {
+	if !slices.ContainsFunc(next, func(p *inventory.Pool) bool { return !hasSameClaims(st, p) || affectsPendingRoutes(st, p) }) {
 		return nil
 	}
-	e.putPendingRoutes(st, next, tx)
+	e.putPendingRoutes(planRoutes(st, asked, next), tx)
 	kv, err := e.Store.Get(ctx, e.Store.Keys.Backends())
 	if err != nil {
 		return err
@@ -112,6 +109,12 @@ func (e *Editor) SerializeClaims(ctx context.Context, st *inventory.State, next 
 	// If the state predates the last route change, the guard fails and the transaction is retried.
 	tx.Add(inventory.Guard{Key: kv.Key, Mod: min(kv.Mod, st.Revision)}, inventory.Op{Key: kv.Key, Value: []byte("{}")})
 	return nil
+}
+
+// hasSameClaims reports whether a pool is already stored with the same routes.
+func hasSameClaims(st *inventory.State, p *inventory.Pool) bool {
+	old := st.Pools.Get(p.Name)
+	return old != nil && slices.Equal(routing.Claims(&old.PoolSpec), routing.Claims(&p.PoolSpec))
 }
 
 var catchAll = routing.Match{}

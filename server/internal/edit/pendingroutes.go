@@ -26,31 +26,42 @@ type routePlan struct {
 	// before has the routes that are in effect, and after those that the pools declare after the change.
 	before, after []routing.Pool
 	pending       map[string][]inventory.PendingRoute // by the pool that takes the requests
+
+	// losesRewrite and skipsCheck are by pool.
+	losesRewrite, skipsCheck map[string]bool
 }
 
-// planRoutes decides which requests stay with their pool until the pool that takes them serves.
-func planRoutes(st *inventory.State, next []*inventory.Pool) routePlan {
-	plan := routePlan{st: st, pools: st.Pools, served: treatment.WithMovingOptions(st.Pools), before: routing.PoolsOf(st.Pools)}
-	losesRewrite := map[string]bool{}
+// planRoutes decides which requests stay with their pool until the pool that takes them serves them. next has the pools that asked
+// results in.
+func planRoutes(st *inventory.State, asked []*PoolRequest, next []*inventory.Pool) routePlan {
+	plan := routePlan{
+		st: st, pools: st.Pools, served: treatment.WithMovingOptions(st.Pools), before: routing.PoolsOf(st.Pools),
+		losesRewrite: map[string]bool{}, skipsCheck: map[string]bool{},
+	}
+	for _, w := range asked {
+		plan.skipsCheck[w.Spec.Name] = w.AtOnce || w.IsRestore() // a restore returns to routes that have served
+	}
 	for _, p := range next {
-		losesRewrite[p.Name] = dropsRewrittenRoute(st.Pools.Get(p.Name), p)
+		plan.losesRewrite[p.Name] = dropsRewrittenRoute(st.Pools.Get(p.Name), p)
 		plan.pools.Set(p.Name, p)
 	}
 	for p := range plan.pools.Values() {
 		plan.after = append(plan.after, routing.PoolOf(&p.PoolSpec))
 	}
-	plan.pending = routing.PendingRoutes(plan.before, plan.after, func(from, to string) bool {
-		taker := plan.pools.Get(to)
-		if losesProtection(st.Pools.Get(from), plan.pools.Get(from), taker) {
-			return false
+
+	waits := map[move]moveWait{}
+	keeps := func(from, to string) bool {
+		m := move{from, to}
+		if _, isKnown := waits[m]; !isKnown {
+			waits[m] = plan.waitOf(m)
 		}
-		if losesRewrite[from] {
-			return false // its application would get paths that the rewrite kept from it, and that its access rules do not expect
-		}
-		// A pool that already serves gets no probe: swaps must be atomic, and a script may retire the old pool in its next command.
-		isStarting := len(taker.PendingRoutes) > 0 || !plan.hasServingDroplet(to)
-		return isStarting && !taker.AcceptsRequestsEmpty() && plan.serves(from) && plan.pools.Get(from).Backend.TCPPort == 0
-	})
+		return waits[m] != noWait
+	}
+	plan.pending = routing.PendingRoutes(plan.before, plan.after, keeps)
+	if releaseSwaps(waits) {
+		plan.pending = routing.PendingRoutes(plan.before, plan.after, keeps)
+	}
+
 	for name, routes := range plan.pending {
 		if len(routes) > maxPendingRoutes {
 			delete(plan.pending, name)
@@ -69,10 +80,15 @@ func unblockRoutes(st *inventory.State, next *inventory.Pool) {
 	}
 }
 
-// affectsPendingRoutes reports whether next changes the backend of a pool that keeps a pending route, or waits for one.
+// affectsPendingRoutes reports whether next ends its pending routes, or changes the backend of a pool that keeps or waits for one.
 func affectsPendingRoutes(st *inventory.State, next *inventory.Pool) bool {
 	old := st.Pools.Get(next.Name)
-	if old == nil || reflect.DeepEqual(old.Backend, next.Backend) {
+	switch {
+	case old == nil:
+		return false
+	case len(old.PendingRoutes) != len(next.PendingRoutes): // they may be half of a swap
+		return true
+	case reflect.DeepEqual(old.Backend, next.Backend):
 		return false
 	}
 
@@ -207,10 +223,9 @@ func mayApplyTo(rule *inventory.Rule, taker *inventory.Pool) bool {
 	})
 }
 
-// putPendingRoutes adds the pending routes to the transaction that writes next. That may include a pool which the request does not name,
+// putPendingRoutes adds the pending routes to the transaction of a plan. That may include a pool which the request does not name,
 // such as a catch-all pool to which another one leaves a host.
-func (e *Editor) putPendingRoutes(st *inventory.State, next []*inventory.Pool, tx *inventory.Txn) {
-	plan := planRoutes(st, next)
+func (e *Editor) putPendingRoutes(plan routePlan, tx *inventory.Txn) {
 	for _, name := range slices.Sorted(plan.pools.Keys()) {
 		old, record := plan.pools.Get(name), plan.record(name)
 		if slices.Equal(old.PendingRoutes, record.PendingRoutes) && reflect.DeepEqual(old.MovingOptions, record.MovingOptions) {

@@ -20,8 +20,8 @@ const noPool = "~"
 
 // WarnOfReroutes adds to the changed pools a warning for each pool from which they take requests, or to which they leave some. It says who
 // serves the requests meanwhile, or that they fail.
-func (e *Editor) WarnOfReroutes(changed []*pb.Pool, st *inventory.State, next ...*inventory.Pool) {
-	plan := planRoutes(st, next)
+func (e *Editor) WarnOfReroutes(changed []*pb.Pool, st *inventory.State, asked []*PoolRequest, next []*inventory.Pool) {
+	plan := planRoutes(st, asked, next)
 	warnOfSplits(changed, st, plan.pools)
 	moved := slices.Concat(routing.Reroutes(plan.before, append(plan.after, routing.Pool{Name: noPool})), plan.movedPorts())
 	isHarmless := func(r routing.Reroute) bool { return r.To != noPool && isEmptyCatchAll(st, r.From) }
@@ -77,8 +77,11 @@ func (p routePlan) isKept(r routing.Reroute) bool {
 
 func (p routePlan) describeKept(r routing.Reroute) string {
 	text := fmt.Sprintf("pool %s keeps them until pool %s serves", r.From, r.To)
-	if serving.AreRoutesAtZero(p.pools, p.pools.Get(r.To)) {
-		text += fmt.Sprintf(", which is scaled to 0: add droplets with `doproxy scale %s=N`", r.To)
+	switch {
+	case serving.AreRoutesAtZero(p.pools, p.pools.Get(r.To)):
+		return text + fmt.Sprintf(", which is scaled to 0: add droplets with `doproxy scale %s=N`", r.To)
+	case p.serves(r.To):
+		return fmt.Sprintf("pool %s keeps them until pool %s passes its check", r.From, r.To)
 	}
 	return text
 }

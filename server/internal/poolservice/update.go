@@ -51,7 +51,7 @@ func (s *Service) UpdatePool(ctx context.Context, req *pb.UpdatePoolRequest) (*p
 		d.Result = view.PoolSummary(st, next)
 		d.Result.Warnings = slices.Concat(warning.ForPoolChange(st, st.Settings, st.Pools.Get(name), next), wanted.Result.Warnings,
 			warning.ForNewRisks(st, next))
-		s.Editor.WarnOfReroutes([]*pb.Pool{d.Result}, st, next)
+		s.Editor.WarnOfReroutes([]*pb.Pool{d.Result}, st, []*edit.PoolRequest{wanted}, []*inventory.Pool{next})
 		found.WarnPool(d.Result)
 		changed, d.Event = edit.DescribeChange(st, st.Pools.Get(name), next)
 		if m.DryRun {
@@ -64,7 +64,7 @@ func (s *Service) UpdatePool(ctx context.Context, req *pb.UpdatePoolRequest) (*p
 		asked := change.Request{HasChanges: change.IsChanged(changed), HasDesired: wanted.HasDesired()}
 		asked.IsOutsideTrial = !asksForStagedField(req, body)
 		d.Operation = txn.Awaiting(s.Views.PoolSteps(stored, asked, changed)...)
-		return d, s.Editor.SerializeClaims(ctx, st, []*inventory.Pool{next}, &d.Txn)
+		return d, s.Editor.SerializeClaims(ctx, st, []*edit.PoolRequest{wanted}, []*inventory.Pool{next}, &d.Txn)
 	})
 	if err == nil && !m.DryRun && edit.ChangesRunningRollout(changed) {
 		s.Editor.RestartDeadlines(ctx, name)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/conflict"
+	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -85,10 +86,15 @@ func ForScaleToZero(st *inventory.State, before, next *inventory.Pool) (all []*p
 		return nil
 	}
 	for _, to := range st.SortedPools() {
-		if slices.ContainsFunc(to.PendingRoutes, func(r inventory.PendingRoute) bool { return r.From == next.Name }) {
-			all = append(all, &pb.PoolWarning{Field: "desired", Disruptive: true, Message: fmt.Sprintf("it still serves the requests that are "+
-				"moving to pool %s; they will fail with 503 until that pool serves. Scale it to 0 after the move", to.Name)})
+		if !slices.ContainsFunc(to.PendingRoutes, func(r inventory.PendingRoute) bool { return r.From == next.Name }) {
+			continue
 		}
+		effect := "they will fail with 503 until that pool serves"
+		if len(serving.ServersOfRoutes(st, to)) > 0 {
+			effect = "they will move now, although that pool has not passed its check"
+		}
+		all = append(all, &pb.PoolWarning{Field: "desired", Disruptive: true, Message: fmt.Sprintf(
+			"it still serves the requests that are moving to pool %s; %s. Scale it to 0 after the move", to.Name, effect)})
 	}
 	return all
 }
