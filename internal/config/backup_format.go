@@ -20,6 +20,7 @@ func (o *Objects) AddExported(m *pb.ExportResponse) bool {
 		o.Pools = append(o.Pools, m.GetPool())
 		o.addLock(m.GetPool().GetName(), m.GetPool().GetLock())
 		o.addMaintenance(m.GetPool().GetName(), m.GetPool().GetManualMaintenance())
+		o.addRouting(m.GetPool().GetName(), m.GetRouting())
 	case m.GetSettings() != nil:
 		o.Settings = m.GetSettings()
 	case m.GetRecoveryData() != "":
@@ -56,7 +57,8 @@ func (o *Objects) FormatBackup(cluster, uid string, now time.Time, body []byte) 
   time: %[3]q
 `, cmp.Or(cluster, "-"), cmp.Or(uid, "-"), now.UTC().Format(time.RFC3339), cluster, uid, nodesComment(o.NodeAddresses))
 	certificates, err := FormatCertificates(o.Certificates)
-	data := slices.Concat(header, body, o.formatMaintenance(), o.formatLocks(), certificates, FormatRecoveryData(o.RecoveryData))
+	states := slices.Concat(o.formatMaintenance(), o.formatLocks(), o.formatRouting())
+	data := slices.Concat(header, body, states, certificates, FormatRecoveryData(o.RecoveryData))
 	if o.NodeSettings != "" {
 		data = append(data, nodeSettingsKey+": "+text(o.NodeSettings, indentation)+"\n"...)
 	}

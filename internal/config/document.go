@@ -32,6 +32,7 @@ type Document struct {
 	recoveryData string
 	maintenance  []savedMaintenance
 	locks        []savedLock
+	routing      []savedRouting
 	nodeSettings string
 	certificates *certificatesFile // nil unless it is a backup with secrets of a cluster with HTTPS
 }
@@ -111,6 +112,7 @@ func (d *Document) takeBackupKeys(p *problems, body *yaml.Node, data []byte) {
 	}
 	d.maintenance = append(d.maintenance, takeMaintenance(p, body)...)
 	d.locks = append(d.locks, takeLocks(p, body)...)
+	d.routing = append(d.routing, takeRouting(p, body)...)
 	if text := takeKey[string](p, body, recoveryKey); text != nil {
 		d.recoveryData = *text
 	}

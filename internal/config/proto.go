@@ -29,6 +29,8 @@ type Objects struct {
 	Maintenance map[string]*pb.ManualMaintenance
 	// Locks has the locks of a backup's pools, by resource name.
 	Locks map[string]*pb.PoolLock
+	// Routing has the shifts and waiting redirects of a backup's pools, by resource name.
+	Routing map[string]*pb.RoutingBackup
 	// NodeSettings is empty unless the file is an automatic backup.
 	NodeSettings string
 	// NodeAddresses are for FormatBackup, and come back as Backup.Nodes.
@@ -64,6 +66,9 @@ func ParseProto(file string, data []byte) (*Objects, error) {
 	}
 	for _, l := range d.locks {
 		o.addLock(api.PoolName(l.Pool), l.toProto())
+	}
+	for _, r := range d.routing {
+		o.addRouting(api.PoolName(r.Pool), r.toProto())
 	}
 	for i := range d.Pools {
 		o.Pools = append(o.Pools, sources.Message(&d.Pools[i]))

@@ -17,3 +17,11 @@ func (i *Identity) CheckRestoredLock() error {
 	}
 	return errNotGranted(i, "a lock through a backup", "have an admin restore it")
 }
+
+// CheckRestoredRouting returns an error unless the caller is an admin, because a backup can set weights that the pool does not declare.
+func (i *Identity) CheckRestoredRouting() error {
+	if i.IsAdmin() {
+		return nil
+	}
+	return errNotGranted(i, "shifted weights or a waiting redirect through a backup", "have an admin restore it")
+}

@@ -146,6 +146,9 @@ func warnOfIgnoredBackupData(s *session.Session, doc *session.Document, file str
 			s.Warnf("apply ignores the backup's lock of pool %s: use `doproxy restore`, or run `doproxy rollout pause %[1]s`",
 				output.PoolID(p.GetName()))
 		}
+		if doc.Routing[p.GetName()].GetRename() != nil {
+			s.Warnf("apply ignores that a redirect of pool %s was waiting: use `doproxy restore`", output.PoolID(p.GetName()))
+		}
 		if doc.Maintenance[p.GetName()] != nil {
 			s.Warnf("apply ignores the backup's maintenance of pool %s: use `doproxy restore`, or run `doproxy maintenance on %[1]s`",
 				output.PoolID(p.GetName()))

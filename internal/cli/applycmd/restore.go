@@ -122,6 +122,7 @@ func newFileRestore(s *session.Session, opts *restoreOptions) (*fileRestore, err
 		req.FromBackup = true
 		req.RestoredLock = doc.Locks[p.GetName()]
 		req.RestoredMaintenance = doc.Maintenance[p.GetName()]
+		req.RestoredRouting = doc.Routing[p.GetName()]
 	}
 	return &fileRestore{fileChange: f, recoveryData: doc.RecoveryData}, nil
 }

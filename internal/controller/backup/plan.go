@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 
 	"github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/internal/model/rename"
 	"github.com/doproxy/doproxy/internal/model/running"
 	"github.com/doproxy/doproxy/internal/remote/bucket"
 	"github.com/doproxy/doproxy/inventory"
@@ -18,6 +19,9 @@ func digestOf(st *inventory.State) string {
 		parts["pool "+p.Name] = []any{&release.AsServing(st, p).PoolSpec, p.StableWeights()}
 		if p.ManualMaintenance != nil {
 			parts["maintenance "+p.Name] = p.ManualMaintenance
+		}
+		if rename.IsHeld(st.Pools, p) {
+			parts["redirect "+p.Name] = p.Rename.Held
 		}
 		if p.Lock != nil {
 			parts["lock "+p.Name] = p.Lock

@@ -71,6 +71,24 @@ func After(st *inventory.State, next *inventory.Pool, now time.Time) *inventory.
 	return r
 }
 
+// Restored returns the Rename of a new pool from a backup, whose redirects wait until its droplets accept the new name. It is nil if that
+// is no longer the pool's main host.
+func Restored(p *inventory.Pool, r inventory.Rename, wasRejected bool) *inventory.Rename {
+	if r.To != mainHost(&p.Backend) {
+		return nil
+	}
+
+	result := inventory.HostUntested
+	if wasRejected {
+		result = inventory.HostRejected
+	}
+	r.Results = map[string]inventory.HostResult{}
+	for _, key := range templateKeys(p) {
+		r.Results[key] = result
+	}
+	return &r
+}
+
 // newRedirects returns the exact names that one backend serves, and the next one redirects.
 func newRedirects(before, next *inventory.Backend) (hosts []string) {
 	for _, host := range next.RedirectHosts {

@@ -72,6 +72,12 @@ func IsUntested(st *inventory.State, p *inventory.Pool) bool {
 	})
 }
 
+// awaitsServers reports whether a pool whose redirects wait has yet to get a droplet that the leader can ask, as after a restore.
+func awaitsServers(st *inventory.State, p *inventory.Pool) bool {
+	needsServers := p.Desired > 0 || p.Members != nil
+	return p.Rename.IsHolding() && needsServers && len(servingDroplets(st, p)) == 0
+}
+
 // IsRejected reports whether a renamed pool's serving droplets reject the new name. Without any, its template stands in for them.
 func IsRejected(st *inventory.State, p *inventory.Pool) bool {
 	keys := keysOf(servingDroplets(st, p))
@@ -122,7 +128,7 @@ func Advance(st *inventory.State, p *inventory.Pool, found map[string]inventory.
 	next.Rename = &r
 
 	mustWait := slices.ContainsFunc(Group(st.Pools, &next), func(member *inventory.Pool) bool {
-		return IsUntested(st, member) || IsRejected(st, member)
+		return awaitsServers(st, member) || IsUntested(st, member) || IsRejected(st, member)
 	})
 	if !mustWait || !IsHeld(st.Pools, p) {
 		r.Held = nil

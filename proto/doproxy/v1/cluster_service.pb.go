@@ -1861,6 +1861,8 @@ type ApplyRequest struct {
 	// The pool's lock in a backup. It applies again, unless the pool is locked or was unlocked since.
 	// Requires the ADMIN role.
 	RestoredLock *PoolLock `protobuf:"bytes,140,opt,name=restored_lock,json=restoredLock,proto3" json:"restored_lock,omitempty"`
+	// The pool's ExportResponse.routing in a backup. Requires from_backup and the ADMIN role.
+	RestoredRouting *RoutingBackup `protobuf:"bytes,141,opt,name=restored_routing,json=restoredRouting,proto3" json:"restored_routing,omitempty"`
 	// A new pool may have no droplets although desired is unset, as if its file says "min: 0".
 	// Unlike a desired of 0, this does not shrink a pool that exists.
 	AllowEmpty bool `protobuf:"varint,130,opt,name=allow_empty,json=allowEmpty,proto3" json:"allow_empty,omitempty"`
@@ -2017,6 +2019,13 @@ func (x *ApplyRequest) GetAwaitServingOnly() bool {
 func (x *ApplyRequest) GetRestoredLock() *PoolLock {
 	if x != nil {
 		return x.RestoredLock
+	}
+	return nil
+}
+
+func (x *ApplyRequest) GetRestoredRouting() *RoutingBackup {
+	if x != nil {
+		return x.RestoredRouting
 	}
 	return nil
 }
@@ -2453,7 +2462,9 @@ type ExportResponse struct {
 	// Empty if the store is reachable.
 	StoreError string `protobuf:"bytes,7,opt,name=store_error,json=storeError,proto3" json:"store_error,omitempty"`
 	// The object's kind, such as "pools/<pool>", so that an older client can name one that it does not know.
-	Kind          string `protobuf:"bytes,8,opt,name=kind,proto3" json:"kind,omitempty"`
+	Kind string `protobuf:"bytes,8,opt,name=kind,proto3" json:"kind,omitempty"`
+	// Only with a pool whose requests are not routed as it declares.
+	Routing       *RoutingBackup `protobuf:"bytes,12,opt,name=routing,proto3" json:"routing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2582,6 +2593,13 @@ func (x *ExportResponse) GetKind() string {
 	return ""
 }
 
+func (x *ExportResponse) GetRouting() *RoutingBackup {
+	if x != nil {
+		return x.Routing
+	}
+	return nil
+}
+
 type isExportResponse_Object interface {
 	isExportResponse_Object()
 }
@@ -2622,6 +2640,154 @@ func (*ExportResponse_SiteCertificate) isExportResponse_Object() {}
 
 func (*ExportResponse_RecoveryData) isExportResponse_Object() {}
 
+// How the routing of a pool in a backup differs from what the pool declares.
+type RoutingBackup struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The percentage of each pool in backend.split before any shift, including the declaring pool.
+	// Empty unless a shift overrides them. The backup's pool has the shifted weights.
+	DeclaredWeights map[string]int32 `protobuf:"bytes,1,rep,name=declared_weights,json=declaredWeights,proto3" json:"declared_weights,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// The percentages that a rollback of that shift restores.
+	PreviousWeights map[string]int32 `protobuf:"bytes,2,rep,name=previous_weights,json=previousWeights,proto3" json:"previous_weights,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// Set while a redirect waits for the application to accept the site's new name. It applies only
+	// to a pool that the restore creates.
+	Rename        *RenameBackup `protobuf:"bytes,3,opt,name=rename,proto3" json:"rename,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RoutingBackup) Reset() {
+	*x = RoutingBackup{}
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RoutingBackup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RoutingBackup) ProtoMessage() {}
+
+func (x *RoutingBackup) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RoutingBackup.ProtoReflect.Descriptor instead.
+func (*RoutingBackup) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *RoutingBackup) GetDeclaredWeights() map[string]int32 {
+	if x != nil {
+		return x.DeclaredWeights
+	}
+	return nil
+}
+
+func (x *RoutingBackup) GetPreviousWeights() map[string]int32 {
+	if x != nil {
+		return x.PreviousWeights
+	}
+	return nil
+}
+
+func (x *RoutingBackup) GetRename() *RenameBackup {
+	if x != nil {
+		return x.Rename
+	}
+	return nil
+}
+
+// A change of a site's name whose redirect has not begun.
+type RenameBackup struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The site's previous name.
+	OldHost string `protobuf:"bytes,1,opt,name=old_host,json=oldHost,proto3" json:"old_host,omitempty"`
+	// The site's new name, the first of backend.hosts.
+	NewHost string `protobuf:"bytes,2,opt,name=new_host,json=newHost,proto3" json:"new_host,omitempty"`
+	// The names that are still served instead of redirected.
+	HeldHosts []string `protobuf:"bytes,3,rep,name=held_hosts,json=heldHosts,proto3" json:"held_hosts,omitempty"`
+	// The new name is still redirected to the previous one.
+	Swap bool `protobuf:"varint,4,opt,name=swap,proto3" json:"swap,omitempty"`
+	// The pool's release rejected the new name.
+	Rejected      bool `protobuf:"varint,5,opt,name=rejected,proto3" json:"rejected,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RenameBackup) Reset() {
+	*x = RenameBackup{}
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RenameBackup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RenameBackup) ProtoMessage() {}
+
+func (x *RenameBackup) ProtoReflect() protoreflect.Message {
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RenameBackup.ProtoReflect.Descriptor instead.
+func (*RenameBackup) Descriptor() ([]byte, []int) {
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *RenameBackup) GetOldHost() string {
+	if x != nil {
+		return x.OldHost
+	}
+	return ""
+}
+
+func (x *RenameBackup) GetNewHost() string {
+	if x != nil {
+		return x.NewHost
+	}
+	return ""
+}
+
+func (x *RenameBackup) GetHeldHosts() []string {
+	if x != nil {
+		return x.HeldHosts
+	}
+	return nil
+}
+
+func (x *RenameBackup) GetSwap() bool {
+	if x != nil {
+		return x.Swap
+	}
+	return false
+}
+
+func (x *RenameBackup) GetRejected() bool {
+	if x != nil {
+		return x.Rejected
+	}
+	return false
+}
+
 type GetSettingsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -2630,7 +2796,7 @@ type GetSettingsRequest struct {
 
 func (x *GetSettingsRequest) Reset() {
 	*x = GetSettingsRequest{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[31]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2642,7 +2808,7 @@ func (x *GetSettingsRequest) String() string {
 func (*GetSettingsRequest) ProtoMessage() {}
 
 func (x *GetSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[31]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2655,7 +2821,7 @@ func (x *GetSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{31}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{33}
 }
 
 type UpdateSettingsRequest struct {
@@ -2678,7 +2844,7 @@ type UpdateSettingsRequest struct {
 
 func (x *UpdateSettingsRequest) Reset() {
 	*x = UpdateSettingsRequest{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[32]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2690,7 +2856,7 @@ func (x *UpdateSettingsRequest) String() string {
 func (*UpdateSettingsRequest) ProtoMessage() {}
 
 func (x *UpdateSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[32]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2703,7 +2869,7 @@ func (x *UpdateSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateSettingsRequest.ProtoReflect.Descriptor instead.
 func (*UpdateSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{32}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *UpdateSettingsRequest) GetSettings() *Settings {
@@ -2755,7 +2921,7 @@ type PauseRequest struct {
 
 func (x *PauseRequest) Reset() {
 	*x = PauseRequest{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[33]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2767,7 +2933,7 @@ func (x *PauseRequest) String() string {
 func (*PauseRequest) ProtoMessage() {}
 
 func (x *PauseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[33]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2780,7 +2946,7 @@ func (x *PauseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseRequest.ProtoReflect.Descriptor instead.
 func (*PauseRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{33}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *PauseRequest) GetReason() string {
@@ -2814,7 +2980,7 @@ type PauseResponse struct {
 
 func (x *PauseResponse) Reset() {
 	*x = PauseResponse{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[34]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2826,7 +2992,7 @@ func (x *PauseResponse) String() string {
 func (*PauseResponse) ProtoMessage() {}
 
 func (x *PauseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[34]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2839,7 +3005,7 @@ func (x *PauseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseResponse.ProtoReflect.Descriptor instead.
 func (*PauseResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{34}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *PauseResponse) GetPause() *Pause {
@@ -2862,7 +3028,7 @@ type ResumeRequest struct {
 
 func (x *ResumeRequest) Reset() {
 	*x = ResumeRequest{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[35]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2874,7 +3040,7 @@ func (x *ResumeRequest) String() string {
 func (*ResumeRequest) ProtoMessage() {}
 
 func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[35]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2887,7 +3053,7 @@ func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeRequest.ProtoReflect.Descriptor instead.
 func (*ResumeRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{35}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ResumeRequest) GetPool() string {
@@ -2914,7 +3080,7 @@ type ResumeResponse struct {
 
 func (x *ResumeResponse) Reset() {
 	*x = ResumeResponse{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[36]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2926,7 +3092,7 @@ func (x *ResumeResponse) String() string {
 func (*ResumeResponse) ProtoMessage() {}
 
 func (x *ResumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[36]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2939,7 +3105,7 @@ func (x *ResumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeResponse.ProtoReflect.Descriptor instead.
 func (*ResumeResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{36}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ResumeResponse) GetResumed() bool {
@@ -2966,7 +3132,7 @@ type ConfirmScaleInRequest struct {
 
 func (x *ConfirmScaleInRequest) Reset() {
 	*x = ConfirmScaleInRequest{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[37]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2978,7 +3144,7 @@ func (x *ConfirmScaleInRequest) String() string {
 func (*ConfirmScaleInRequest) ProtoMessage() {}
 
 func (x *ConfirmScaleInRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[37]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2991,7 +3157,7 @@ func (x *ConfirmScaleInRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmScaleInRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmScaleInRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{37}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ConfirmScaleInRequest) GetPool() string {
@@ -3032,7 +3198,7 @@ type ConfirmScaleInResponse struct {
 
 func (x *ConfirmScaleInResponse) Reset() {
 	*x = ConfirmScaleInResponse{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[38]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3044,7 +3210,7 @@ func (x *ConfirmScaleInResponse) String() string {
 func (*ConfirmScaleInResponse) ProtoMessage() {}
 
 func (x *ConfirmScaleInResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[38]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3057,7 +3223,7 @@ func (x *ConfirmScaleInResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmScaleInResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmScaleInResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{38}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ConfirmScaleInResponse) GetConditions() []*Condition {
@@ -3077,7 +3243,7 @@ type VerifyRequest struct {
 
 func (x *VerifyRequest) Reset() {
 	*x = VerifyRequest{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[39]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3089,7 +3255,7 @@ func (x *VerifyRequest) String() string {
 func (*VerifyRequest) ProtoMessage() {}
 
 func (x *VerifyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[39]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3102,7 +3268,7 @@ func (x *VerifyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyRequest.ProtoReflect.Descriptor instead.
 func (*VerifyRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{39}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *VerifyRequest) GetRepair() bool {
@@ -3128,7 +3294,7 @@ type VerifyResponse struct {
 
 func (x *VerifyResponse) Reset() {
 	*x = VerifyResponse{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[40]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3140,7 +3306,7 @@ func (x *VerifyResponse) String() string {
 func (*VerifyResponse) ProtoMessage() {}
 
 func (x *VerifyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[40]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3153,7 +3319,7 @@ func (x *VerifyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyResponse.ProtoReflect.Descriptor instead.
 func (*VerifyResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{40}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *VerifyResponse) GetDifferences() []*Difference {
@@ -3198,7 +3364,7 @@ type Unanswered struct {
 
 func (x *Unanswered) Reset() {
 	*x = Unanswered{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[41]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3210,7 +3376,7 @@ func (x *Unanswered) String() string {
 func (*Unanswered) ProtoMessage() {}
 
 func (x *Unanswered) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[41]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3223,7 +3389,7 @@ func (x *Unanswered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unanswered.ProtoReflect.Descriptor instead.
 func (*Unanswered) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{41}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Unanswered) GetNode() string {
@@ -3255,7 +3421,7 @@ type RebuildRequest struct {
 
 func (x *RebuildRequest) Reset() {
 	*x = RebuildRequest{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[42]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3267,7 +3433,7 @@ func (x *RebuildRequest) String() string {
 func (*RebuildRequest) ProtoMessage() {}
 
 func (x *RebuildRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[42]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3280,7 +3446,7 @@ func (x *RebuildRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebuildRequest.ProtoReflect.Descriptor instead.
 func (*RebuildRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{42}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *RebuildRequest) GetUid() string {
@@ -3322,7 +3488,7 @@ type RebuildResponse struct {
 
 func (x *RebuildResponse) Reset() {
 	*x = RebuildResponse{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[43]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3334,7 +3500,7 @@ func (x *RebuildResponse) String() string {
 func (*RebuildResponse) ProtoMessage() {}
 
 func (x *RebuildResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[43]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3347,7 +3513,7 @@ func (x *RebuildResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebuildResponse.ProtoReflect.Descriptor instead.
 func (*RebuildResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{43}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *RebuildResponse) GetPools() []*Pool {
@@ -3400,7 +3566,7 @@ type BackupStatus struct {
 
 func (x *BackupStatus) Reset() {
 	*x = BackupStatus{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[44]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3412,7 +3578,7 @@ func (x *BackupStatus) String() string {
 func (*BackupStatus) ProtoMessage() {}
 
 func (x *BackupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[44]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3425,7 +3591,7 @@ func (x *BackupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupStatus.ProtoReflect.Descriptor instead.
 func (*BackupStatus) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{44}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *BackupStatus) GetEnabled() bool {
@@ -3463,7 +3629,7 @@ type RotateSecretKeyRequest struct {
 
 func (x *RotateSecretKeyRequest) Reset() {
 	*x = RotateSecretKeyRequest{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[45]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3475,7 +3641,7 @@ func (x *RotateSecretKeyRequest) String() string {
 func (*RotateSecretKeyRequest) ProtoMessage() {}
 
 func (x *RotateSecretKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[45]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3488,7 +3654,7 @@ func (x *RotateSecretKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSecretKeyRequest.ProtoReflect.Descriptor instead.
 func (*RotateSecretKeyRequest) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{45}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *RotateSecretKeyRequest) GetResume() bool {
@@ -3525,7 +3691,7 @@ type RotateSecretKeyResponse struct {
 
 func (x *RotateSecretKeyResponse) Reset() {
 	*x = RotateSecretKeyResponse{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[46]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3537,7 +3703,7 @@ func (x *RotateSecretKeyResponse) String() string {
 func (*RotateSecretKeyResponse) ProtoMessage() {}
 
 func (x *RotateSecretKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[46]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3550,7 +3716,7 @@ func (x *RotateSecretKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSecretKeyResponse.ProtoReflect.Descriptor instead.
 func (*RotateSecretKeyResponse) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{46}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *RotateSecretKeyResponse) GetPools() []*Reencryption {
@@ -3582,7 +3748,7 @@ type Reencryption struct {
 
 func (x *Reencryption) Reset() {
 	*x = Reencryption{}
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[47]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3594,7 +3760,7 @@ func (x *Reencryption) String() string {
 func (*Reencryption) ProtoMessage() {}
 
 func (x *Reencryption) ProtoReflect() protoreflect.Message {
-	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[47]
+	mi := &file_doproxy_v1_cluster_service_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3607,7 +3773,7 @@ func (x *Reencryption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reencryption.ProtoReflect.Descriptor instead.
 func (*Reencryption) Descriptor() ([]byte, []int) {
-	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{47}
+	return file_doproxy_v1_cluster_service_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Reencryption) GetPool() string {
@@ -3785,7 +3951,7 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\x06filter\x18\x03 \x01(\v2\x17.doproxy.v1.EventFilterB\x03\xe0A\x01R\x06filter\"X\n" +
 	"\x13WatchEventsResponse\x12)\n" +
 	"\x06events\x18\x01 \x03(\v2\x11.doproxy.v1.EventR\x06events\x12\x16\n" +
-	"\x06missed\x18\x02 \x01(\x03R\x06missed\"\xc4\x06\n" +
+	"\x06missed\x18\x02 \x01(\x03R\x06missed\"\x90\a\n" +
 	"\fApplyRequest\x12&\n" +
 	"\x04pool\x18\x01 \x01(\v2\x10.doproxy.v1.PoolH\x00R\x04pool\x122\n" +
 	"\bsettings\x18\x02 \x01(\v2\x14.doproxy.v1.SettingsH\x00R\bsettings\x12\x17\n" +
@@ -3804,7 +3970,8 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"request_id\x18\x18 \x01(\tB\x03\xe0A\x01R\trequestId\x12U\n" +
 	"\x14restored_maintenance\x18\x19 \x01(\v2\x1d.doproxy.v1.ManualMaintenanceB\x03\xe0A\x01R\x13restoredMaintenance\x121\n" +
 	"\x12await_serving_only\x18\x1a \x01(\bB\x03\xe0A\x01R\x10awaitServingOnly\x12?\n" +
-	"\rrestored_lock\x18\x8c\x01 \x01(\v2\x14.doproxy.v1.PoolLockB\x03\xe0A\x01R\frestoredLock\x12%\n" +
+	"\rrestored_lock\x18\x8c\x01 \x01(\v2\x14.doproxy.v1.PoolLockB\x03\xe0A\x01R\frestoredLock\x12J\n" +
+	"\x10restored_routing\x18\x8d\x01 \x01(\v2\x19.doproxy.v1.RoutingBackupB\x03\xe0A\x01R\x0frestoredRouting\x12%\n" +
 	"\vallow_empty\x18\x82\x01 \x01(\bB\x03\xe0A\x01R\n" +
 	"allowEmpty\x120\n" +
 	"\x11remove_safeguards\x18x \x01(\bB\x03\xe0A\x01R\x10removeSafeguards\x12\"\n" +
@@ -3841,7 +4008,7 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\rExportRequest\x12\x1d\n" +
 	"\asecrets\x18\x01 \x01(\bB\x03\xe0A\x01R\asecrets\x120\n" +
 	"\x11site_certificates\x18\x02 \x01(\bB\x03\xe0A\x01R\x10siteCertificates\x12(\n" +
-	"\rrecovery_data\x18\x03 \x01(\bB\x03\xe0A\x01R\frecoveryData\"\xd5\x03\n" +
+	"\rrecovery_data\x18\x03 \x01(\bB\x03\xe0A\x01R\frecoveryData\"\x8a\x04\n" +
 	"\x0eExportResponse\x12&\n" +
 	"\x04pool\x18\x01 \x01(\v2\x10.doproxy.v1.PoolH\x00R\x04pool\x122\n" +
 	"\bsettings\x18\x02 \x01(\v2\x14.doproxy.v1.SettingsH\x00R\bsettings\x12B\n" +
@@ -3856,8 +4023,26 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"\fdoproxy/NodeR\x04node\x12\x1f\n" +
 	"\vstore_error\x18\a \x01(\tR\n" +
 	"storeError\x12\x12\n" +
-	"\x04kind\x18\b \x01(\tR\x04kindB\b\n" +
-	"\x06object\"\x14\n" +
+	"\x04kind\x18\b \x01(\tR\x04kind\x123\n" +
+	"\arouting\x18\f \x01(\v2\x19.doproxy.v1.RoutingBackupR\aroutingB\b\n" +
+	"\x06object\"\x8e\x03\n" +
+	"\rRoutingBackup\x12^\n" +
+	"\x10declared_weights\x18\x01 \x03(\v2..doproxy.v1.RoutingBackup.DeclaredWeightsEntryB\x03\xe0A\x01R\x0fdeclaredWeights\x12^\n" +
+	"\x10previous_weights\x18\x02 \x03(\v2..doproxy.v1.RoutingBackup.PreviousWeightsEntryB\x03\xe0A\x01R\x0fpreviousWeights\x125\n" +
+	"\x06rename\x18\x03 \x01(\v2\x18.doproxy.v1.RenameBackupB\x03\xe0A\x01R\x06rename\x1aB\n" +
+	"\x14DeclaredWeightsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x05R\x05value:\x028\x01\x1aB\n" +
+	"\x14PreviousWeightsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x05R\x05value:\x028\x01\"\xac\x01\n" +
+	"\fRenameBackup\x12\x1e\n" +
+	"\bold_host\x18\x01 \x01(\tB\x03\xe0A\x02R\aoldHost\x12\x1e\n" +
+	"\bnew_host\x18\x02 \x01(\tB\x03\xe0A\x02R\anewHost\x12\"\n" +
+	"\n" +
+	"held_hosts\x18\x03 \x03(\tB\x03\xe0A\x02R\theldHosts\x12\x17\n" +
+	"\x04swap\x18\x04 \x01(\bB\x03\xe0A\x01R\x04swap\x12\x1f\n" +
+	"\brejected\x18\x05 \x01(\bB\x03\xe0A\x01R\brejected\"\x14\n" +
 	"\x12GetSettingsRequest\"\x90\x02\n" +
 	"\x15UpdateSettingsRequest\x125\n" +
 	"\bsettings\x18\x01 \x01(\v2\x14.doproxy.v1.SettingsB\x03\xe0A\x02R\bsettings\x12@\n" +
@@ -3974,7 +4159,7 @@ func file_doproxy_v1_cluster_service_proto_rawDescGZIP() []byte {
 }
 
 var file_doproxy_v1_cluster_service_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_doproxy_v1_cluster_service_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
+var file_doproxy_v1_cluster_service_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
 var file_doproxy_v1_cluster_service_proto_goTypes = []any{
 	(Health_State)(0),                       // 0: doproxy.v1.Health.State
 	(*SilenceRequest)(nil),                  // 1: doproxy.v1.SilenceRequest
@@ -4008,141 +4193,150 @@ var file_doproxy_v1_cluster_service_proto_goTypes = []any{
 	(*SettingsChange)(nil),                  // 29: doproxy.v1.SettingsChange
 	(*ExportRequest)(nil),                   // 30: doproxy.v1.ExportRequest
 	(*ExportResponse)(nil),                  // 31: doproxy.v1.ExportResponse
-	(*GetSettingsRequest)(nil),              // 32: doproxy.v1.GetSettingsRequest
-	(*UpdateSettingsRequest)(nil),           // 33: doproxy.v1.UpdateSettingsRequest
-	(*PauseRequest)(nil),                    // 34: doproxy.v1.PauseRequest
-	(*PauseResponse)(nil),                   // 35: doproxy.v1.PauseResponse
-	(*ResumeRequest)(nil),                   // 36: doproxy.v1.ResumeRequest
-	(*ResumeResponse)(nil),                  // 37: doproxy.v1.ResumeResponse
-	(*ConfirmScaleInRequest)(nil),           // 38: doproxy.v1.ConfirmScaleInRequest
-	(*ConfirmScaleInResponse)(nil),          // 39: doproxy.v1.ConfirmScaleInResponse
-	(*VerifyRequest)(nil),                   // 40: doproxy.v1.VerifyRequest
-	(*VerifyResponse)(nil),                  // 41: doproxy.v1.VerifyResponse
-	(*Unanswered)(nil),                      // 42: doproxy.v1.Unanswered
-	(*RebuildRequest)(nil),                  // 43: doproxy.v1.RebuildRequest
-	(*RebuildResponse)(nil),                 // 44: doproxy.v1.RebuildResponse
-	(*BackupStatus)(nil),                    // 45: doproxy.v1.BackupStatus
-	(*RotateSecretKeyRequest)(nil),          // 46: doproxy.v1.RotateSecretKeyRequest
-	(*RotateSecretKeyResponse)(nil),         // 47: doproxy.v1.RotateSecretKeyResponse
-	(*Reencryption)(nil),                    // 48: doproxy.v1.Reencryption
-	(*durationpb.Duration)(nil),             // 49: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),           // 50: google.protobuf.Timestamp
-	(*SiteCertificate)(nil),                 // 51: doproxy.v1.SiteCertificate
-	(*Node)(nil),                            // 52: doproxy.v1.Node
-	(*Pool)(nil),                            // 53: doproxy.v1.Pool
-	(*Event)(nil),                           // 54: doproxy.v1.Event
-	(*Condition)(nil),                       // 55: doproxy.v1.Condition
-	(*Usage)(nil),                           // 56: doproxy.v1.Usage
-	(*Settings)(nil),                        // 57: doproxy.v1.Settings
-	(*Pause)(nil),                           // 58: doproxy.v1.Pause
-	(*ReservedIp)(nil),                      // 59: doproxy.v1.ReservedIp
-	(*DnsRecord)(nil),                       // 60: doproxy.v1.DnsRecord
-	(*Diagnosis)(nil),                       // 61: doproxy.v1.Diagnosis
-	(*ManualMaintenance)(nil),               // 62: doproxy.v1.ManualMaintenance
-	(*PoolLock)(nil),                        // 63: doproxy.v1.PoolLock
-	(*FieldChange)(nil),                     // 64: doproxy.v1.FieldChange
-	(*Forecast)(nil),                        // 65: doproxy.v1.Forecast
-	(*fieldmaskpb.FieldMask)(nil),           // 66: google.protobuf.FieldMask
-	(*Difference)(nil),                      // 67: doproxy.v1.Difference
+	(*RoutingBackup)(nil),                   // 32: doproxy.v1.RoutingBackup
+	(*RenameBackup)(nil),                    // 33: doproxy.v1.RenameBackup
+	(*GetSettingsRequest)(nil),              // 34: doproxy.v1.GetSettingsRequest
+	(*UpdateSettingsRequest)(nil),           // 35: doproxy.v1.UpdateSettingsRequest
+	(*PauseRequest)(nil),                    // 36: doproxy.v1.PauseRequest
+	(*PauseResponse)(nil),                   // 37: doproxy.v1.PauseResponse
+	(*ResumeRequest)(nil),                   // 38: doproxy.v1.ResumeRequest
+	(*ResumeResponse)(nil),                  // 39: doproxy.v1.ResumeResponse
+	(*ConfirmScaleInRequest)(nil),           // 40: doproxy.v1.ConfirmScaleInRequest
+	(*ConfirmScaleInResponse)(nil),          // 41: doproxy.v1.ConfirmScaleInResponse
+	(*VerifyRequest)(nil),                   // 42: doproxy.v1.VerifyRequest
+	(*VerifyResponse)(nil),                  // 43: doproxy.v1.VerifyResponse
+	(*Unanswered)(nil),                      // 44: doproxy.v1.Unanswered
+	(*RebuildRequest)(nil),                  // 45: doproxy.v1.RebuildRequest
+	(*RebuildResponse)(nil),                 // 46: doproxy.v1.RebuildResponse
+	(*BackupStatus)(nil),                    // 47: doproxy.v1.BackupStatus
+	(*RotateSecretKeyRequest)(nil),          // 48: doproxy.v1.RotateSecretKeyRequest
+	(*RotateSecretKeyResponse)(nil),         // 49: doproxy.v1.RotateSecretKeyResponse
+	(*Reencryption)(nil),                    // 50: doproxy.v1.Reencryption
+	nil,                                     // 51: doproxy.v1.RoutingBackup.DeclaredWeightsEntry
+	nil,                                     // 52: doproxy.v1.RoutingBackup.PreviousWeightsEntry
+	(*durationpb.Duration)(nil),             // 53: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),           // 54: google.protobuf.Timestamp
+	(*SiteCertificate)(nil),                 // 55: doproxy.v1.SiteCertificate
+	(*Node)(nil),                            // 56: doproxy.v1.Node
+	(*Pool)(nil),                            // 57: doproxy.v1.Pool
+	(*Event)(nil),                           // 58: doproxy.v1.Event
+	(*Condition)(nil),                       // 59: doproxy.v1.Condition
+	(*Usage)(nil),                           // 60: doproxy.v1.Usage
+	(*Settings)(nil),                        // 61: doproxy.v1.Settings
+	(*Pause)(nil),                           // 62: doproxy.v1.Pause
+	(*ReservedIp)(nil),                      // 63: doproxy.v1.ReservedIp
+	(*DnsRecord)(nil),                       // 64: doproxy.v1.DnsRecord
+	(*Diagnosis)(nil),                       // 65: doproxy.v1.Diagnosis
+	(*ManualMaintenance)(nil),               // 66: doproxy.v1.ManualMaintenance
+	(*PoolLock)(nil),                        // 67: doproxy.v1.PoolLock
+	(*FieldChange)(nil),                     // 68: doproxy.v1.FieldChange
+	(*Forecast)(nil),                        // 69: doproxy.v1.Forecast
+	(*fieldmaskpb.FieldMask)(nil),           // 70: google.protobuf.FieldMask
+	(*Difference)(nil),                      // 71: doproxy.v1.Difference
 }
 var file_doproxy_v1_cluster_service_proto_depIdxs = []int32{
-	49, // 0: doproxy.v1.SilenceRequest.duration:type_name -> google.protobuf.Duration
-	50, // 1: doproxy.v1.SilenceResponse.expire_time:type_name -> google.protobuf.Timestamp
-	49, // 2: doproxy.v1.TestWebhookResponse.duration:type_name -> google.protobuf.Duration
-	51, // 3: doproxy.v1.ListSiteCertificatesResponse.certificates:type_name -> doproxy.v1.SiteCertificate
+	53, // 0: doproxy.v1.SilenceRequest.duration:type_name -> google.protobuf.Duration
+	54, // 1: doproxy.v1.SilenceResponse.expire_time:type_name -> google.protobuf.Timestamp
+	53, // 2: doproxy.v1.TestWebhookResponse.duration:type_name -> google.protobuf.Duration
+	55, // 3: doproxy.v1.ListSiteCertificatesResponse.certificates:type_name -> doproxy.v1.SiteCertificate
 	8,  // 4: doproxy.v1.RestoreSiteCertificatesRequest.acme_account:type_name -> doproxy.v1.AcmeAccountBackup
 	7,  // 5: doproxy.v1.RestoreSiteCertificatesRequest.site_certificates:type_name -> doproxy.v1.SiteCertificateBackup
-	51, // 6: doproxy.v1.RenewSiteCertificateResponse.certificate:type_name -> doproxy.v1.SiteCertificate
-	52, // 7: doproxy.v1.GetStatusResponse.nodes:type_name -> doproxy.v1.Node
-	53, // 8: doproxy.v1.GetStatusResponse.pools:type_name -> doproxy.v1.Pool
-	54, // 9: doproxy.v1.GetStatusResponse.events:type_name -> doproxy.v1.Event
-	50, // 10: doproxy.v1.GetStatusResponse.store_error_time:type_name -> google.protobuf.Timestamp
+	55, // 6: doproxy.v1.RenewSiteCertificateResponse.certificate:type_name -> doproxy.v1.SiteCertificate
+	56, // 7: doproxy.v1.GetStatusResponse.nodes:type_name -> doproxy.v1.Node
+	57, // 8: doproxy.v1.GetStatusResponse.pools:type_name -> doproxy.v1.Pool
+	58, // 9: doproxy.v1.GetStatusResponse.events:type_name -> doproxy.v1.Event
+	54, // 10: doproxy.v1.GetStatusResponse.store_error_time:type_name -> google.protobuf.Timestamp
 	20, // 11: doproxy.v1.GetStatusResponse.unreadable:type_name -> doproxy.v1.UnreadableRecord
-	55, // 12: doproxy.v1.GetStatusResponse.conditions:type_name -> doproxy.v1.Condition
-	56, // 13: doproxy.v1.GetStatusResponse.usage:type_name -> doproxy.v1.Usage
-	57, // 14: doproxy.v1.GetStatusResponse.settings:type_name -> doproxy.v1.Settings
-	58, // 15: doproxy.v1.GetStatusResponse.pause:type_name -> doproxy.v1.Pause
-	59, // 16: doproxy.v1.GetStatusResponse.reserved_ips:type_name -> doproxy.v1.ReservedIp
-	60, // 17: doproxy.v1.GetStatusResponse.dns_records:type_name -> doproxy.v1.DnsRecord
+	59, // 12: doproxy.v1.GetStatusResponse.conditions:type_name -> doproxy.v1.Condition
+	60, // 13: doproxy.v1.GetStatusResponse.usage:type_name -> doproxy.v1.Usage
+	61, // 14: doproxy.v1.GetStatusResponse.settings:type_name -> doproxy.v1.Settings
+	62, // 15: doproxy.v1.GetStatusResponse.pause:type_name -> doproxy.v1.Pause
+	63, // 16: doproxy.v1.GetStatusResponse.reserved_ips:type_name -> doproxy.v1.ReservedIp
+	64, // 17: doproxy.v1.GetStatusResponse.dns_records:type_name -> doproxy.v1.DnsRecord
 	19, // 18: doproxy.v1.GetStatusResponse.health:type_name -> doproxy.v1.Health
-	45, // 19: doproxy.v1.GetStatusResponse.backup:type_name -> doproxy.v1.BackupStatus
+	47, // 19: doproxy.v1.GetStatusResponse.backup:type_name -> doproxy.v1.BackupStatus
 	0,  // 20: doproxy.v1.Health.state:type_name -> doproxy.v1.Health.State
-	55, // 21: doproxy.v1.Health.problems:type_name -> doproxy.v1.Condition
-	61, // 22: doproxy.v1.Health.diagnosis:type_name -> doproxy.v1.Diagnosis
+	59, // 21: doproxy.v1.Health.problems:type_name -> doproxy.v1.Condition
+	65, // 22: doproxy.v1.Health.diagnosis:type_name -> doproxy.v1.Diagnosis
 	22, // 23: doproxy.v1.ListEventsRequest.filter:type_name -> doproxy.v1.EventFilter
-	50, // 24: doproxy.v1.EventFilter.start_time:type_name -> google.protobuf.Timestamp
-	54, // 25: doproxy.v1.ListEventsResponse.events:type_name -> doproxy.v1.Event
+	54, // 24: doproxy.v1.EventFilter.start_time:type_name -> google.protobuf.Timestamp
+	58, // 25: doproxy.v1.ListEventsResponse.events:type_name -> doproxy.v1.Event
 	22, // 26: doproxy.v1.WatchEventsRequest.filter:type_name -> doproxy.v1.EventFilter
-	54, // 27: doproxy.v1.WatchEventsResponse.events:type_name -> doproxy.v1.Event
-	53, // 28: doproxy.v1.ApplyRequest.pool:type_name -> doproxy.v1.Pool
-	57, // 29: doproxy.v1.ApplyRequest.settings:type_name -> doproxy.v1.Settings
-	62, // 30: doproxy.v1.ApplyRequest.restored_maintenance:type_name -> doproxy.v1.ManualMaintenance
-	63, // 31: doproxy.v1.ApplyRequest.restored_lock:type_name -> doproxy.v1.PoolLock
-	28, // 32: doproxy.v1.ApplyResponse.pool:type_name -> doproxy.v1.PoolChange
-	29, // 33: doproxy.v1.ApplyResponse.settings:type_name -> doproxy.v1.SettingsChange
-	53, // 34: doproxy.v1.PoolChange.pool:type_name -> doproxy.v1.Pool
-	64, // 35: doproxy.v1.PoolChange.changes:type_name -> doproxy.v1.FieldChange
-	65, // 36: doproxy.v1.PoolChange.forecast:type_name -> doproxy.v1.Forecast
-	57, // 37: doproxy.v1.SettingsChange.settings:type_name -> doproxy.v1.Settings
-	64, // 38: doproxy.v1.SettingsChange.changes:type_name -> doproxy.v1.FieldChange
-	53, // 39: doproxy.v1.ExportResponse.pool:type_name -> doproxy.v1.Pool
-	57, // 40: doproxy.v1.ExportResponse.settings:type_name -> doproxy.v1.Settings
-	8,  // 41: doproxy.v1.ExportResponse.acme_account:type_name -> doproxy.v1.AcmeAccountBackup
-	7,  // 42: doproxy.v1.ExportResponse.site_certificate:type_name -> doproxy.v1.SiteCertificateBackup
-	57, // 43: doproxy.v1.UpdateSettingsRequest.settings:type_name -> doproxy.v1.Settings
-	66, // 44: doproxy.v1.UpdateSettingsRequest.update_mask:type_name -> google.protobuf.FieldMask
-	58, // 45: doproxy.v1.PauseResponse.pause:type_name -> doproxy.v1.Pause
-	55, // 46: doproxy.v1.ConfirmScaleInResponse.conditions:type_name -> doproxy.v1.Condition
-	67, // 47: doproxy.v1.VerifyResponse.differences:type_name -> doproxy.v1.Difference
-	42, // 48: doproxy.v1.VerifyResponse.unanswered:type_name -> doproxy.v1.Unanswered
-	53, // 49: doproxy.v1.RebuildResponse.pools:type_name -> doproxy.v1.Pool
-	50, // 50: doproxy.v1.BackupStatus.create_time:type_name -> google.protobuf.Timestamp
-	48, // 51: doproxy.v1.RotateSecretKeyResponse.pools:type_name -> doproxy.v1.Reencryption
-	17, // 52: doproxy.v1.ClusterService.GetStatus:input_type -> doproxy.v1.GetStatusRequest
-	21, // 53: doproxy.v1.ClusterService.ListEvents:input_type -> doproxy.v1.ListEventsRequest
-	24, // 54: doproxy.v1.ClusterService.WatchEvents:input_type -> doproxy.v1.WatchEventsRequest
-	26, // 55: doproxy.v1.ClusterService.Apply:input_type -> doproxy.v1.ApplyRequest
-	30, // 56: doproxy.v1.ClusterService.Export:input_type -> doproxy.v1.ExportRequest
-	32, // 57: doproxy.v1.ClusterService.GetSettings:input_type -> doproxy.v1.GetSettingsRequest
-	33, // 58: doproxy.v1.ClusterService.UpdateSettings:input_type -> doproxy.v1.UpdateSettingsRequest
-	5,  // 59: doproxy.v1.ClusterService.ListSiteCertificates:input_type -> doproxy.v1.ListSiteCertificatesRequest
-	9,  // 60: doproxy.v1.ClusterService.RestoreSiteCertificates:input_type -> doproxy.v1.RestoreSiteCertificatesRequest
-	11, // 61: doproxy.v1.ClusterService.RenewSiteCertificate:input_type -> doproxy.v1.RenewSiteCertificateRequest
-	13, // 62: doproxy.v1.ClusterService.RotateAcmeAccount:input_type -> doproxy.v1.RotateAcmeAccountRequest
-	15, // 63: doproxy.v1.ClusterService.RestoreRecoveryData:input_type -> doproxy.v1.RestoreRecoveryDataRequest
-	46, // 64: doproxy.v1.ClusterService.RotateSecretKey:input_type -> doproxy.v1.RotateSecretKeyRequest
-	34, // 65: doproxy.v1.ClusterService.Pause:input_type -> doproxy.v1.PauseRequest
-	36, // 66: doproxy.v1.ClusterService.Resume:input_type -> doproxy.v1.ResumeRequest
-	38, // 67: doproxy.v1.ClusterService.ConfirmScaleIn:input_type -> doproxy.v1.ConfirmScaleInRequest
-	40, // 68: doproxy.v1.ClusterService.Verify:input_type -> doproxy.v1.VerifyRequest
-	43, // 69: doproxy.v1.ClusterService.Rebuild:input_type -> doproxy.v1.RebuildRequest
-	3,  // 70: doproxy.v1.ClusterService.TestWebhook:input_type -> doproxy.v1.TestWebhookRequest
-	1,  // 71: doproxy.v1.ClusterService.Silence:input_type -> doproxy.v1.SilenceRequest
-	18, // 72: doproxy.v1.ClusterService.GetStatus:output_type -> doproxy.v1.GetStatusResponse
-	23, // 73: doproxy.v1.ClusterService.ListEvents:output_type -> doproxy.v1.ListEventsResponse
-	25, // 74: doproxy.v1.ClusterService.WatchEvents:output_type -> doproxy.v1.WatchEventsResponse
-	27, // 75: doproxy.v1.ClusterService.Apply:output_type -> doproxy.v1.ApplyResponse
-	31, // 76: doproxy.v1.ClusterService.Export:output_type -> doproxy.v1.ExportResponse
-	57, // 77: doproxy.v1.ClusterService.GetSettings:output_type -> doproxy.v1.Settings
-	57, // 78: doproxy.v1.ClusterService.UpdateSettings:output_type -> doproxy.v1.Settings
-	6,  // 79: doproxy.v1.ClusterService.ListSiteCertificates:output_type -> doproxy.v1.ListSiteCertificatesResponse
-	10, // 80: doproxy.v1.ClusterService.RestoreSiteCertificates:output_type -> doproxy.v1.RestoreSiteCertificatesResponse
-	12, // 81: doproxy.v1.ClusterService.RenewSiteCertificate:output_type -> doproxy.v1.RenewSiteCertificateResponse
-	14, // 82: doproxy.v1.ClusterService.RotateAcmeAccount:output_type -> doproxy.v1.RotateAcmeAccountResponse
-	16, // 83: doproxy.v1.ClusterService.RestoreRecoveryData:output_type -> doproxy.v1.RestoreRecoveryDataResponse
-	47, // 84: doproxy.v1.ClusterService.RotateSecretKey:output_type -> doproxy.v1.RotateSecretKeyResponse
-	35, // 85: doproxy.v1.ClusterService.Pause:output_type -> doproxy.v1.PauseResponse
-	37, // 86: doproxy.v1.ClusterService.Resume:output_type -> doproxy.v1.ResumeResponse
-	39, // 87: doproxy.v1.ClusterService.ConfirmScaleIn:output_type -> doproxy.v1.ConfirmScaleInResponse
-	41, // 88: doproxy.v1.ClusterService.Verify:output_type -> doproxy.v1.VerifyResponse
-	44, // 89: doproxy.v1.ClusterService.Rebuild:output_type -> doproxy.v1.RebuildResponse
-	4,  // 90: doproxy.v1.ClusterService.TestWebhook:output_type -> doproxy.v1.TestWebhookResponse
-	2,  // 91: doproxy.v1.ClusterService.Silence:output_type -> doproxy.v1.SilenceResponse
-	72, // [72:92] is the sub-list for method output_type
-	52, // [52:72] is the sub-list for method input_type
-	52, // [52:52] is the sub-list for extension type_name
-	52, // [52:52] is the sub-list for extension extendee
-	0,  // [0:52] is the sub-list for field type_name
+	58, // 27: doproxy.v1.WatchEventsResponse.events:type_name -> doproxy.v1.Event
+	57, // 28: doproxy.v1.ApplyRequest.pool:type_name -> doproxy.v1.Pool
+	61, // 29: doproxy.v1.ApplyRequest.settings:type_name -> doproxy.v1.Settings
+	66, // 30: doproxy.v1.ApplyRequest.restored_maintenance:type_name -> doproxy.v1.ManualMaintenance
+	67, // 31: doproxy.v1.ApplyRequest.restored_lock:type_name -> doproxy.v1.PoolLock
+	32, // 32: doproxy.v1.ApplyRequest.restored_routing:type_name -> doproxy.v1.RoutingBackup
+	28, // 33: doproxy.v1.ApplyResponse.pool:type_name -> doproxy.v1.PoolChange
+	29, // 34: doproxy.v1.ApplyResponse.settings:type_name -> doproxy.v1.SettingsChange
+	57, // 35: doproxy.v1.PoolChange.pool:type_name -> doproxy.v1.Pool
+	68, // 36: doproxy.v1.PoolChange.changes:type_name -> doproxy.v1.FieldChange
+	69, // 37: doproxy.v1.PoolChange.forecast:type_name -> doproxy.v1.Forecast
+	61, // 38: doproxy.v1.SettingsChange.settings:type_name -> doproxy.v1.Settings
+	68, // 39: doproxy.v1.SettingsChange.changes:type_name -> doproxy.v1.FieldChange
+	57, // 40: doproxy.v1.ExportResponse.pool:type_name -> doproxy.v1.Pool
+	61, // 41: doproxy.v1.ExportResponse.settings:type_name -> doproxy.v1.Settings
+	8,  // 42: doproxy.v1.ExportResponse.acme_account:type_name -> doproxy.v1.AcmeAccountBackup
+	7,  // 43: doproxy.v1.ExportResponse.site_certificate:type_name -> doproxy.v1.SiteCertificateBackup
+	32, // 44: doproxy.v1.ExportResponse.routing:type_name -> doproxy.v1.RoutingBackup
+	51, // 45: doproxy.v1.RoutingBackup.declared_weights:type_name -> doproxy.v1.RoutingBackup.DeclaredWeightsEntry
+	52, // 46: doproxy.v1.RoutingBackup.previous_weights:type_name -> doproxy.v1.RoutingBackup.PreviousWeightsEntry
+	33, // 47: doproxy.v1.RoutingBackup.rename:type_name -> doproxy.v1.RenameBackup
+	61, // 48: doproxy.v1.UpdateSettingsRequest.settings:type_name -> doproxy.v1.Settings
+	70, // 49: doproxy.v1.UpdateSettingsRequest.update_mask:type_name -> google.protobuf.FieldMask
+	62, // 50: doproxy.v1.PauseResponse.pause:type_name -> doproxy.v1.Pause
+	59, // 51: doproxy.v1.ConfirmScaleInResponse.conditions:type_name -> doproxy.v1.Condition
+	71, // 52: doproxy.v1.VerifyResponse.differences:type_name -> doproxy.v1.Difference
+	44, // 53: doproxy.v1.VerifyResponse.unanswered:type_name -> doproxy.v1.Unanswered
+	57, // 54: doproxy.v1.RebuildResponse.pools:type_name -> doproxy.v1.Pool
+	54, // 55: doproxy.v1.BackupStatus.create_time:type_name -> google.protobuf.Timestamp
+	50, // 56: doproxy.v1.RotateSecretKeyResponse.pools:type_name -> doproxy.v1.Reencryption
+	17, // 57: doproxy.v1.ClusterService.GetStatus:input_type -> doproxy.v1.GetStatusRequest
+	21, // 58: doproxy.v1.ClusterService.ListEvents:input_type -> doproxy.v1.ListEventsRequest
+	24, // 59: doproxy.v1.ClusterService.WatchEvents:input_type -> doproxy.v1.WatchEventsRequest
+	26, // 60: doproxy.v1.ClusterService.Apply:input_type -> doproxy.v1.ApplyRequest
+	30, // 61: doproxy.v1.ClusterService.Export:input_type -> doproxy.v1.ExportRequest
+	34, // 62: doproxy.v1.ClusterService.GetSettings:input_type -> doproxy.v1.GetSettingsRequest
+	35, // 63: doproxy.v1.ClusterService.UpdateSettings:input_type -> doproxy.v1.UpdateSettingsRequest
+	5,  // 64: doproxy.v1.ClusterService.ListSiteCertificates:input_type -> doproxy.v1.ListSiteCertificatesRequest
+	9,  // 65: doproxy.v1.ClusterService.RestoreSiteCertificates:input_type -> doproxy.v1.RestoreSiteCertificatesRequest
+	11, // 66: doproxy.v1.ClusterService.RenewSiteCertificate:input_type -> doproxy.v1.RenewSiteCertificateRequest
+	13, // 67: doproxy.v1.ClusterService.RotateAcmeAccount:input_type -> doproxy.v1.RotateAcmeAccountRequest
+	15, // 68: doproxy.v1.ClusterService.RestoreRecoveryData:input_type -> doproxy.v1.RestoreRecoveryDataRequest
+	48, // 69: doproxy.v1.ClusterService.RotateSecretKey:input_type -> doproxy.v1.RotateSecretKeyRequest
+	36, // 70: doproxy.v1.ClusterService.Pause:input_type -> doproxy.v1.PauseRequest
+	38, // 71: doproxy.v1.ClusterService.Resume:input_type -> doproxy.v1.ResumeRequest
+	40, // 72: doproxy.v1.ClusterService.ConfirmScaleIn:input_type -> doproxy.v1.ConfirmScaleInRequest
+	42, // 73: doproxy.v1.ClusterService.Verify:input_type -> doproxy.v1.VerifyRequest
+	45, // 74: doproxy.v1.ClusterService.Rebuild:input_type -> doproxy.v1.RebuildRequest
+	3,  // 75: doproxy.v1.ClusterService.TestWebhook:input_type -> doproxy.v1.TestWebhookRequest
+	1,  // 76: doproxy.v1.ClusterService.Silence:input_type -> doproxy.v1.SilenceRequest
+	18, // 77: doproxy.v1.ClusterService.GetStatus:output_type -> doproxy.v1.GetStatusResponse
+	23, // 78: doproxy.v1.ClusterService.ListEvents:output_type -> doproxy.v1.ListEventsResponse
+	25, // 79: doproxy.v1.ClusterService.WatchEvents:output_type -> doproxy.v1.WatchEventsResponse
+	27, // 80: doproxy.v1.ClusterService.Apply:output_type -> doproxy.v1.ApplyResponse
+	31, // 81: doproxy.v1.ClusterService.Export:output_type -> doproxy.v1.ExportResponse
+	61, // 82: doproxy.v1.ClusterService.GetSettings:output_type -> doproxy.v1.Settings
+	61, // 83: doproxy.v1.ClusterService.UpdateSettings:output_type -> doproxy.v1.Settings
+	6,  // 84: doproxy.v1.ClusterService.ListSiteCertificates:output_type -> doproxy.v1.ListSiteCertificatesResponse
+	10, // 85: doproxy.v1.ClusterService.RestoreSiteCertificates:output_type -> doproxy.v1.RestoreSiteCertificatesResponse
+	12, // 86: doproxy.v1.ClusterService.RenewSiteCertificate:output_type -> doproxy.v1.RenewSiteCertificateResponse
+	14, // 87: doproxy.v1.ClusterService.RotateAcmeAccount:output_type -> doproxy.v1.RotateAcmeAccountResponse
+	16, // 88: doproxy.v1.ClusterService.RestoreRecoveryData:output_type -> doproxy.v1.RestoreRecoveryDataResponse
+	49, // 89: doproxy.v1.ClusterService.RotateSecretKey:output_type -> doproxy.v1.RotateSecretKeyResponse
+	37, // 90: doproxy.v1.ClusterService.Pause:output_type -> doproxy.v1.PauseResponse
+	39, // 91: doproxy.v1.ClusterService.Resume:output_type -> doproxy.v1.ResumeResponse
+	41, // 92: doproxy.v1.ClusterService.ConfirmScaleIn:output_type -> doproxy.v1.ConfirmScaleInResponse
+	43, // 93: doproxy.v1.ClusterService.Verify:output_type -> doproxy.v1.VerifyResponse
+	46, // 94: doproxy.v1.ClusterService.Rebuild:output_type -> doproxy.v1.RebuildResponse
+	4,  // 95: doproxy.v1.ClusterService.TestWebhook:output_type -> doproxy.v1.TestWebhookResponse
+	2,  // 96: doproxy.v1.ClusterService.Silence:output_type -> doproxy.v1.SilenceResponse
+	77, // [77:97] is the sub-list for method output_type
+	57, // [57:77] is the sub-list for method input_type
+	57, // [57:57] is the sub-list for extension type_name
+	57, // [57:57] is the sub-list for extension extendee
+	0,  // [0:57] is the sub-list for field type_name
 }
 
 func init() { file_doproxy_v1_cluster_service_proto_init() }
@@ -4176,7 +4370,7 @@ func file_doproxy_v1_cluster_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_doproxy_v1_cluster_service_proto_rawDesc), len(file_doproxy_v1_cluster_service_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   48,
+			NumMessages:   52,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -3,11 +3,13 @@ package clusterservice
 import (
 	"context"
 	"fmt"
+	"maps"
 
 	"google.golang.org/grpc"
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/internal/model/rename"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/internal/condition"
@@ -74,7 +76,9 @@ func exported(kind *inventory.Kind, st *inventory.State, secrets bool) (objects 
 		return []*pb.ExportResponse{{Object: &pb.ExportResponse_Settings{Settings: api.SettingsToProto(st.Meta, st.Settings, secrets)}}}, nil
 	case inventory.PoolKind:
 		for _, p := range st.SortedPools() {
-			objects = append(objects, &pb.ExportResponse{Object: &pb.ExportResponse_Pool{Pool: exportedPool(st, p, secrets)}})
+			objects = append(objects, &pb.ExportResponse{
+				Object: &pb.ExportResponse_Pool{Pool: exportedPool(st, p, secrets)}, Routing: exportedRouting(st, p),
+			})
 		}
 		return objects, nil
 	default:
@@ -101,4 +105,34 @@ func exportedPool(st *inventory.State, p *inventory.Pool, secrets bool) *pb.Pool
 		pool.StartFailure = view.StartFailure(st, p)
 	}
 	return pool
+}
+
+// exportedRouting returns how a pool's routing differs from what it declares, or nil.
+func exportedRouting(st *inventory.State, p *inventory.Pool) *pb.RoutingBackup {
+	declared := inventory.WeightsOf(p.Name, p.Backend.Split)
+	// Held weights are no shift: the next apply of the file must ask for the declared ones again.
+	isShifted := !maps.Equal(p.StableWeights(), declared) && !p.Shift.IsHeld
+	isRedirectHeld := rename.IsHeld(st.Pools, p)
+	if !isShifted && !isRedirectHeld {
+		return nil
+	}
+
+	m := &pb.RoutingBackup{}
+	if isShifted {
+		m.DeclaredWeights = weightsToProto(declared)
+		m.PreviousWeights = weightsToProto(p.Shift.Previous)
+	}
+	if isRedirectHeld {
+		r := p.Rename
+		m.Rename = &pb.RenameBackup{OldHost: r.From, NewHost: r.To, HeldHosts: r.Held, Swap: r.IsSwap, Rejected: rename.IsRejected(st, p)}
+	}
+	return m
+}
+
+func weightsToProto(weights inventory.SplitWeights) map[string]int32 {
+	m := map[string]int32{}
+	for pool, weight := range weights {
+		m[pool] = int32(weight)
+	}
+	return m
 }

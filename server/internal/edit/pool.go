@@ -58,6 +58,7 @@ type PoolRequest struct {
 	ignored     []*pb.PoolWarning     // of input without effect
 	ignoredETag string                // the etag inside the pool of an Apply
 	lock        *inventory.PoolLock   // of a backup
+	routing     *pb.RoutingBackup     // of a backup
 }
 
 // HasDesired reports whether the request sets the size of the pool.
@@ -78,6 +79,8 @@ func FromApply(v *api.Violations, req *pb.ApplyRequest, lookups releaser.Lookups
 	checkRestoredMaintenance(v, req)
 	w.Lookups = lookups
 	w.lock = restoredLock(v, req)
+	w.routing = req.GetRestoredRouting()
+	checkRestoredRouting(v, req, &w.Spec)
 	w.ETag = req.GetEtag()
 	w.OrSame = true
 	w.IsInitial = true
@@ -130,7 +133,7 @@ func DescribeChange(st *inventory.State, p, next *inventory.Pool) (*pb.PoolChang
 	if p != nil && !p.Template.IsEquivalent(&next.Template) {
 		c.Generation = inventory.NextGeneration(st, p)
 	}
-	if p != nil && p.Shift != nil && !maps.Equal(p.SplitWeights(), next.SplitWeights()) {
+	if p != nil && cmp.Or(p.Shift, next.Shift) != nil && !maps.Equal(p.SplitWeights(), next.SplitWeights()) {
 		c.Changes = append(c.Changes, &pb.FieldChange{
 			Field: "backend.split", Before: p.SplitWeights().String(), After: next.SplitWeights().String(),
 		})
@@ -195,6 +198,9 @@ func (e *Editor) PlanPool(ctx context.Context, st *inventory.State, asked *PoolR
 func (e *Editor) updatePool(ctx context.Context, st *inventory.State, p *inventory.Pool, w *PoolRequest, tx *inventory.Txn) (
 	*inventory.Pool, error,
 ) {
+	if err := w.checkRoutingAccess(ctx); err != nil {
+		return nil, err
+	}
 	next, err := changedPool(st, p.WithoutStop(), w)
 	if err != nil {
 		return nil, err
@@ -260,6 +266,7 @@ func changedPool(st *inventory.State, p *inventory.Pool, w *PoolRequest) (*inven
 	if obstacle := holdWeights(st, p, &next); obstacle != nil && !w.IsRestore() { // a restore is previewed, with a warning
 		return nil, trafficWouldFail(&next, obstacle)
 	}
+	w.restoreShift(&next, p.Shift, timing.StampNow())
 	w.Result.AddTo(&next)
 	desired := w.desired
 	if p.Autoscaling.ChangesSize() && spec.Autoscaling.ChangesSize() {
@@ -277,7 +284,7 @@ func changedPool(st *inventory.State, p *inventory.Pool, w *PoolRequest) (*inven
 		size = *desired
 	}
 	setDesired(&next, min(max(size, spec.Min), spec.Max))
-	if next.Desired != p.Desired || !reflect.DeepEqual(spec, p.PoolSpec) {
+	if next.Desired != p.Desired || !reflect.DeepEqual(next.PoolSpec, p.PoolSpec) {
 		// Retry immediately only after a change. Otherwise, applying a file periodically would defeat the backoff.
 		next.ClearFailures()
 	}
@@ -302,6 +309,8 @@ func (e *Editor) newPool(ctx context.Context, st *inventory.State, w *PoolReques
 	}
 	if w.IsRestore() {
 		release.DistrustRestored(nil, next, next.Created)
+		w.restoreShift(next, nil, next.Created)
+		w.restoreRename(next)
 	}
 	next.FirstRelease = release.BeginFirst(release.Intent{Kind: w.Kind, Pool: next, SkipsGuard: w.SkipsGuard})
 	next.SetBy = releaser.SetByAfter(ctx, nil, next)
