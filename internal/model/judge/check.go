@@ -29,6 +29,13 @@ func (t trial) hasCheck() bool {
 	return t.Probes.PassedBefore()
 }
 
+// doesOnlyOldPass reports whether a side that has no clients yet fails every probe, while the old side has passed one. The page then works
+// at times, however many of the old side's few probes have failed by chance.
+func (t trial) doesOnlyOldPass() bool {
+	old, latest := total(t.Probes.Old).Add(t.Probes.Before), total(t.Probes.New)
+	return t.Role == Ahead && old.Failures < old.Requests && latest.Requests > 0 && latest.Failures == latest.Requests
+}
+
 // doClientsDecide reports whether there is no check, and clients show that they do not need the probed page.
 func (t trial) doClientsDecide() bool { return !t.hasCheck() && t.areClientsServed() }
 

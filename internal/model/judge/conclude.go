@@ -69,7 +69,7 @@ func (t trial) weighProbes(ofClients Result) Result {
 		result.Failing = ofClients.Failing
 		result.Message += "; for clients, " + ofClients.Message
 	case t.areClientsServed():
-	case t.Probes.PassedBefore(), wasToEndOutage:
+	case t.Probes.PassedBefore(), wasToEndOutage, t.doesOnlyOldPass() && !t.wasDown():
 		result.Failing = Down
 	}
 	return result

@@ -76,6 +76,9 @@ func (t trial) wasDown() bool {
 	if old := lately(t.Old.Clients, manyRequests); old.Requests >= minRequests {
 		return old.Ratio() >= FailingRatio
 	}
+	if t.doesOnlyOldPass() { // a few clients may have been unlucky
+		return aboveLimit(before, downRatio) >= clearOfLimit
+	}
 	// Once its clients have stopped coming, only probes can show that.
 	return t.Role != Beside || !t.Probes.PassedBefore()
 }

@@ -107,7 +107,7 @@ func (t trial) areProbesInDoubt() bool {
 		return false
 	}
 	isLastFailure := lately(t.Probes.New, 1).Failures > 0
-	if isLastFailure && (t.HasChecks || t.Probes.PassedBefore()) {
+	if isLastFailure && (t.HasChecks || t.Probes.PassedBefore() || t.doesOnlyOldPass()) {
 		return true
 	}
 	failedBefore := t.Probes.Before.Requests > 0 && !t.Probes.PassedBefore()
