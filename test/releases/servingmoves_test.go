@@ -155,3 +155,13 @@ func TestSwapWaitsForItsSlowerCheck(t *testing.T) {
 		s.wantWaiting()
 	})
 }
+
+func TestMovedPathIsProbedInAPoolThatHasOthers(t *testing.T) {
+	pools := func(ofA, ofB string) []string {
+		return []string{routed("a", "paths: ["+ofA+"]", "desired: 1"), routed("b", "paths: ["+ofB+"]", "desired: 1")}
+	}
+	run(t, strings.Join(pools("/cart, /orders", "/b"), ""), func(s site) {
+		s.script("b", "v1", failsAll)
+		s.expect(4, s.applyPools(pools("/cart", "/b, /orders")...), "stay with pool a", "/orders: status 500")
+	})
+}

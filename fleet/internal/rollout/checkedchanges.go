@@ -57,7 +57,7 @@ func (e *Evidence) selectMoves(s *inventory.State, now time.Time) {
 			continue
 		}
 
-		taker := withMovingHosts(p)
+		taker := withMovingRoutes(p)
 		with := withPool(s, taker)
 		for key, droplets := range checks {
 			probed := s.Pools.Get(key.probed)
@@ -180,25 +180,36 @@ func (e *Evidence) IsProbingManyMoves() bool {
 	return false
 }
 
-// withMovingHosts returns a pool with only the hosts that are moving, if it lists any. The old pool may reject the others.
-func withMovingHosts(p *inventory.Pool) *inventory.Pool {
-	isMoving := map[string]bool{}
+// withMovingRoutes returns a pool with only the hosts and paths that are moving, if it lists any. Its others say nothing about them, and
+// the old pool may reject those.
+func withMovingRoutes(p *inventory.Pool) *inventory.Pool {
+	type place struct{ host, path string }
+	isMoving := map[place]bool{}
+	hasHost := map[string]bool{}
 	for _, r := range p.PendingRoutes {
 		if r.From != p.Name {
-			isMoving[r.Host] = true
+			isMoving[place{r.Host, r.Path}] = true
+			hasHost[r.Host] = true
 		}
 	}
+	moves := func(host, path string) bool { return isMoving[place{inventory.CanonicalHost(host), inventory.CanonicalPath(path)}] }
+	isMovingHost := func(host string) bool { return hasHost[inventory.CanonicalHost(host)] }
 
 	narrowed := *p
-	isMovingHost := func(host string) bool { return isMoving[inventory.CanonicalHost(host)] }
-	narrowed.Backend.Hosts = prefer(p.Backend.Hosts, isMovingHost)
+	b := &narrowed.Backend
+	b.Hosts = prefer(b.Hosts, isMovingHost)
+	movesOwn := func(path string) bool {
+		return moves("", path) || slices.ContainsFunc(b.Hosts, func(host string) bool { return moves(host, path) })
+	}
+	b.Paths = prefer(b.Paths, movesOwn)
 
+	doOwnMove := slices.ContainsFunc(b.Paths, movesOwn) || (len(b.Paths) == 0 && len(b.Hosts) > 0 && movesOwn(""))
 	staysAway := func(r inventory.Route) bool { return r.Host == "" || !isMovingHost(r.Host) }
-	routes := slices.DeleteFunc(slices.Clone(p.Backend.Routes), staysAway)
-	if len(routes) > 0 && !slices.ContainsFunc(p.Backend.Hosts, isMovingHost) { // its own hosts are not what moves
-		narrowed.Backend.Hosts = nil
-		narrowed.Backend.Paths = nil
-		narrowed.Backend.Routes = routes
+	routes := prefer(slices.DeleteFunc(slices.Clone(b.Routes), staysAway), func(r inventory.Route) bool { return moves(r.Host, r.Path) })
+	if len(routes) > 0 && !doOwnMove {
+		b.Hosts = nil
+		b.Paths = nil
+		b.Routes = routes
 	}
 	return &narrowed
 }
