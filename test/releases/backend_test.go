@@ -202,3 +202,18 @@ func TestBackendChangeNamesItsWaitAndItsEvidence(t *testing.T) {
 		})
 	}
 }
+
+func TestVerdictOnABackendSurvivesARestart(t *testing.T) {
+	run(t, shop("min: 1"), func(s site) {
+		defer s.StartClients("shop").Stop()
+		time.Sleep(15 * time.Second)
+		s.sendBackend(&pb.Backend{MaxConnections: 100})
+		s.script("shop", "v1", failsAll)
+		time.Sleep(5 * time.Second)
+
+		s.Nodes[0].Stop()
+		s.Nodes[0].Start()
+		time.Sleep(time.Minute)
+		s.wantResult(s.sendBackend(&pb.Backend{MaxConnections: 100}), failing)
+	})
+}
