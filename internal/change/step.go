@@ -91,6 +91,8 @@ type Step struct {
 	Defers bool `json:"defers,omitempty"`
 	// IsOutsideTrial marks an Apply whose change stays in effect if a staged backend is rolled back.
 	IsOutsideTrial bool `json:"outside_trial,omitempty"`
+	// IsRestore marks an Apply of a backup, which succeeds although a redirect waits as it did before.
+	IsRestore bool `json:"restore,omitempty"`
 	// WatchesRequests marks an Apply or a MaintenanceOff that fails if most of the pool's requests fail shortly after it.
 	WatchesRequests bool `json:"watches_requests,omitempty"`
 	// AwaitsFirstRelease marks an Apply that also waits for the verdict on the pool's first release.

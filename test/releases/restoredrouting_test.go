@@ -26,7 +26,7 @@ func TestRestoredRedirectStillWaits(t *testing.T) {
 				backup = s.Doproxy("backup", "--secrets")
 			})
 			runEmpty(t, 1, rejectsNew, func(s site) {
-				s.expect(4, "restore --yes -f "+s.file(backup), "rejects")
+				s.expect(0, "restore --yes -f "+s.file(backup))
 				time.Sleep(time.Minute)
 				s.wantHosts(http.StatusOK, tc.ofNew)
 

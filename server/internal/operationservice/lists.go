@@ -94,7 +94,7 @@ func (s *Service) applyWaits(step change.Step) waits {
 		&routeWait{pool: pool},
 		firewallWait{pool: pool, watcher: pending.WatchFirewall(pool)},
 		&trialResult{pool: pool},
-		&renameWait{pool: pool},
+		&renameWait{pool: pool, isRestore: step.IsRestore},
 	}
 	if step.WatchesRequests && !step.IsOutsideTrial {
 		list = append(list, &requestWatch{pool: pool, title: "Changing the backend of " + pool})

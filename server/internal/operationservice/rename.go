@@ -16,8 +16,9 @@ const renamePatience = time.Minute
 
 // renameWait waits until a renamed pool's droplets accept its new name, and fails if they reject it.
 type renameWait struct {
-	pool     string
-	deadline time.Time
+	pool      string
+	isRestore bool
+	deadline  time.Time
 }
 
 func (w *renameWait) evaluate(st *inventory.State, prior status, now time.Time) status {
@@ -32,6 +33,9 @@ func (w *renameWait) evaluate(st *inventory.State, prior status, now time.Time) 
 	case c != nil && c.Type == catalog.RedirectPending && c.Pool != w.pool: // that pool's step waits for it
 		return prior
 	case c != nil && c.Type == catalog.RedirectPending: // the call has accepted that the rollout is paused
+		prior.op.Outcome = api.OutcomeDeferred
+		return prior
+	case c != nil && w.isRestore && p.Rename.IsHolding(): // the old name serves, and a recovery must go on
 		prior.op.Outcome = api.OutcomeDeferred
 		return prior
 	case c != nil:

@@ -23,6 +23,9 @@ func (b *Builder) PoolSteps(after *inventory.State, asked change.Request, res *p
 	if !asked.AwaitsServingOnly {
 		steps = b.withVerdicts(steps, after, p, asked, res)
 	}
+	for i := range steps {
+		steps[i].IsRestore = asked.IsRestore && steps[i].Kind == change.Apply
+	}
 	return withBaseline(steps, after, p, asked, res)
 }
 
