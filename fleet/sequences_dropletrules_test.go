@@ -137,7 +137,9 @@ func (s *site) checkWorkerReplacement(in *instance, successors []*instance) {
 func (s *site) checkPurchase(in *instance) {
 	size := s.pool(in.Pool).Desired
 	staying := len(s.staying(in.Pool))
-	if release.IsInOutage(s.rollout(in.Pool)) && staying > size && s.isLatest(in) {
+	r := s.rollout(in.Pool)
+	mayBuy := !release.IsInOutage(r) || (!r.Outage.StopsNew && !r.Outage.Stopped.IsZero()) // stopped droplets return
+	if !mayBuy && staying > size && s.isLatest(in) {
 		s.violatef(2, "%s is bought as a replacement during an outage", in)
 	}
 	if staying > 2*size {

@@ -68,11 +68,20 @@ func (s *site) respond(in *instance, n int64) int64 {
 	return in.requests*s.failures(in)/100 - before*s.failures(in)/100
 }
 
+// fadingRequests returns how many requests a droplet of a quiet site gets. They suffice only while an analysis could still be skipped.
+func (s *site) fadingRequests() int64 {
+	r := s.rollout("web")
+	if release.AwaitsCanary(r) && (r.Analysis == nil || r.Analysis.Time.Sub(r.Analysis.Since) < release.MixedReportTime) {
+		return 44
+	}
+	return 2
+}
+
 // serveClients sends requests to each web droplet in service, and stores the node's samples.
 func (s *site) serveClients() (rate inventory.ErrorRate) {
 	each := int64(200)
 	if s.isQuiet {
-		each = 2
+		each = s.fadingRequests()
 	}
 	totals := map[int64]inventory.GenerationSample{}
 	if last := s.st.Samples.Get("lb"); last != nil {

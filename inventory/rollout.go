@@ -135,6 +135,10 @@ type Rollout struct {
 	PeakSize int `json:"peak_size,omitempty"`
 	// Outage is set while the old and the new droplets both fail. It stays set if the rollout fails for that reason.
 	Outage *RolloutOutage `json:"outage,omitempty"`
+	// WasStopped means that the new droplets have been stopped for an outage, which happens once unless the rollout is resumed.
+	WasStopped bool `json:"stopped,omitempty"`
+	// SkippedCanary says why the canary ended without an analysis, if the pool has too few requests for one.
+	SkippedCanary string `json:"skipped_canary,omitempty"`
 	// SkipsGuard turns off the rollout guard for this generation.
 	SkipsGuard bool `json:"skip_guard,omitempty"`
 	// ReplacementStop is set after a bad replacement for max_age or rebalancing. It stops both until the next rollout or a resume.
@@ -191,6 +195,10 @@ type RolloutOutage struct {
 	IsPrior bool `json:"prior,omitempty"`
 	// Recovered is when the old droplets passed their health checks again; zero while they do not.
 	Recovered time.Time `json:"recovered,omitzero"`
+	// StopsNew is set while the new droplets are stopped, to see whether that ends the outage.
+	StopsNew bool `json:"stops_new,omitempty"`
+	// Stopped is when the last of them was gone; zero until then.
+	Stopped time.Time `json:"stopped,omitzero"`
 }
 
 // RolloutPause says why a rollout does not go on.

@@ -72,6 +72,7 @@ func (c *Collector) errorRates(state *inventory.State, now time.Time) map[string
 	}
 	for name, p := range state.Pools.All() {
 		hasOutage[name] = hasOutage[name] || release.HasRecentlyFailed(state, p, now) || release.IsUnderReview(state, p)
+		hasOutage[name] = hasOutage[name] || release.IsInOutage(state.Rollouts.Get(name))
 	}
 	rates := map[string]inventory.ErrorRate{}
 	for pool, w := range c.outcomes.pools {

@@ -26,7 +26,7 @@ func TestFixIsNotRolledBackForBeingSlowerThanErrors(t *testing.T) {
 
 func TestInconclusiveCanaryLeavesWhenItFails(t *testing.T) {
 	run(t, shop(withBriefCanary), func(s site) {
-		s.expect(4, "deploy shop shop:v2", "not enough data")
+		s.deployInconclusive()
 
 		s.script("shop", "v2", failsAll)
 		defer s.StartClients("shop").Stop()
@@ -48,7 +48,7 @@ func TestSkipGuardSkipsCanaryAnalysis(t *testing.T) {
 
 func TestInconclusiveCanaryOutlastsSharedOutage(t *testing.T) {
 	run(t, shop(withBriefCanary), func(s site) {
-		s.expect(4, "deploy shop shop:v2", "not enough data")
+		s.deployInconclusive()
 		defer s.StartClients("shop").Stop()
 
 		for _, behaviour := range []dosim.Behaviour{failsAll, {}} {
@@ -62,7 +62,7 @@ func TestInconclusiveCanaryOutlastsSharedOutage(t *testing.T) {
 
 func TestPausedPoolKeepsCanaryThatFails(t *testing.T) {
 	run(t, shop(withBriefCanary), func(s site) {
-		s.expect(4, "deploy shop shop:v2", "not enough data")
+		s.deployInconclusive()
 		s.expect(0, "pause shop")
 
 		s.script("shop", "v2", failsAll)
@@ -134,11 +134,9 @@ func (s site) wantSentence(output, pattern string) {
 }
 
 func TestInconclusiveCanaryOffersPromoteFirst(t *testing.T) {
-	run(t, shop("min: 2, rollout: {canary: {duration: 30s, deadline: 1m}}"), func(s site) {
-		defer s.startPatientClients(time.Second, "/")()
-
+	run(t, shop(withBriefCanary), func(s site) {
 		const want = `it got [1-9]\d* requests, and needs about 1,000.*rollout promote shop.*analysis again with .doproxy rollout resume shop`
-		s.wantSentence(s.expect(4, "deploy shop shop:v2"), want)
+		s.wantSentence(s.deployInconclusive(), want)
 		status, _ := s.try("status -o table")
 		s.wantSentence(status, want)
 	})

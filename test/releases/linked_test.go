@@ -78,7 +78,9 @@ func TestWorkerWakesWithTheReleaseThatItsSourceServes(t *testing.T) {
 				}
 				s.AwaitServing("jobs", 0)
 				s.script("shop", "v2", test.release)
+				stopClients := s.startFadingClients()
 				s.expect(4, "deploy shop shop:v2", test.message)
+				stopClients()
 
 				depth.Store(1000)
 				time.Sleep(5 * time.Minute)

@@ -87,6 +87,7 @@ func TestHistoryNamesPromotion(t *testing.T) {
 	for name, wait := range map[string]time.Duration{"while it boots": time.Second, "while it serves": time.Minute, "late": 5 * time.Minute} {
 		t.Run(name, func(t *testing.T) {
 			run(t, shop(withBriefCanary), func(s site) {
+				defer s.startFadingClients()()
 				s.expect(0, "deploy shop shop:v2 --no-wait")
 				time.Sleep(wait)
 				s.wantWithout(s.expect(0, "rollout history shop -o json"), promoted)

@@ -22,8 +22,8 @@ import (
 
 const (
 	withCanary = "min: 2, rollout: {canary: {}}"
-	// withBriefCanary ends inconclusive on a quiet site after three minutes, instead of thirty.
-	withBriefCanary = "min: 2, rollout: {canary: {deadline: 3m}}"
+	// withBriefCanary ends inconclusive after three minutes, instead of thirty, if its clients leave: see startFadingClients.
+	withBriefCanary = "min: 2, rollout: {canary: {duration: 30s, deadline: 3m}}"
 )
 
 var (

@@ -36,11 +36,6 @@ var KnownMistakes = slices.Concat(knownUndone, knownKept, knownPages)
 
 var knownUndone = []KnownMistake{
 	{
-		Mistake: Undone, Kinds: []Kind{Canary}, Rates: belowCanary,
-		Max:    116,
-		Reason: "A canary needs about 1,000 requests. With fewer, it pauses at its deadline.",
-	},
-	{
 		Mistake: Undone, Situations: []string{"shift in steps"}, Rates: belowCanary,
 		Max:    3,
 		Reason: "A step below 100% needs as many requests as a canary. With fewer, the shift is rolled back.",
@@ -97,6 +92,11 @@ var knownUndone = []KnownMistake{
 
 var knownKept = []KnownMistake{
 	{
+		Mistake: Kept, Situations: []string{"eight times slower"}, Rates: belowCanary,
+		Max:    3,
+		Reason: "A canary that cannot get its requests is skipped, and the guard does not compare response times.",
+	},
+	{
 		Mistake: Kept, Kinds: []Kind{FirstRelease}, Situations: slices.Concat(brokenAPIs, brokenRedirects, partialErrors),
 		Max:    10,
 		Reason: "A first release passes within seconds if its first probes and clients succeed.",
@@ -123,7 +123,7 @@ var knownKept = []KnownMistake{
 	},
 	{
 		Mistake: Kept, Situations: brokenAPIs, Rates: quiet,
-		Max:    20,
+		Max:    24,
 		Reason: "Probes request only the home page, and too few clients request what is broken.",
 	},
 	{

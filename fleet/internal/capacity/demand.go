@@ -84,6 +84,9 @@ func (demand Demand) ProposeRemovals(p *draft.Pool, status health.Status, usage 
 		return Removals{Candidates: all}
 	}
 	demand.candidates = p.Refresh(demand.candidates)
+	if stopped := demand.proposeStopped(p); len(stopped) > 0 { // before any surplus, which might be an old droplet
+		return Removals{Candidates: append(all, stopped...)}
+	}
 	if all = append(all, demand.proposeSurplus(p, usage)...); len(all) == 0 {
 		all = demand.proposeReplaced(p)
 	}

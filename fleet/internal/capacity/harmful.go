@@ -40,6 +40,19 @@ func (demand Demand) proposeHarmful(p *draft.Pool) (all []draft.Candidate) {
 	return all
 }
 
+// proposeStopped returns the new droplets that are removed to see whether that ends an outage.
+func (demand Demand) proposeStopped(p *draft.Pool) (all []draft.Candidate) {
+	if !demand.target.StopsNew || !CanReplace(p) {
+		return nil
+	}
+	for _, m := range p.Droplets() {
+		if m.IsStaying() && !m.Protected && release.IsNew(p.View.State, p.Rollout(), m.Droplet) {
+			all = append(all, draft.Candidate{Droplet: m, Reason: inventory.ReasonOutdated, Text: "removed to see whether the outage ends"})
+		}
+	}
+	return all
+}
+
 // mayRemoveHarmful reports whether a web pool would fill the places of rejected droplets with another release.
 func (demand Demand) mayRemoveHarmful(p *draft.Pool) bool {
 	if p.Record().Worker || !release.IsInProgress(p.Rollout()) {

@@ -5,6 +5,7 @@ import "github.com/doproxy/doproxy/inventory"
 // Types about rollouts, release commands and jobs.
 const (
 	RolloutAwaitsProbe         inventory.EventType = "rollout.awaits_probe"
+	RolloutCanarySkipped       inventory.EventType = "rollout.canary_skipped"
 	RolloutContainersKilled    inventory.EventType = "rollout.containers_killed"
 	RolloutFailed              inventory.EventType = "rollout.failed"
 	RolloutLocked              inventory.EventType = "rollout.locked"
@@ -42,6 +43,14 @@ var releaseTypes = []Entry{
 		Fix:     "Wait. If the application is still starting, make its health check pass only when it is ready.",
 		Paging:  Paging{AddsImpact: true},
 		Guide:   Guide{Links: []Link{ToLogs, ToReleases}},
+	},
+	{
+		Type: RolloutCanarySkipped, Kind: Condition, Severity: Info,
+		Meaning:  "A pool has too few requests for canary analysis, so the rollout guard alone judges its release.",
+		Fix:      "To analyze later releases, raise `rollout.canary.deadline` or `rollout.canary.droplets`.",
+		Paging:   Paging{Never: true},
+		Progress: Background,
+		Guide:    Guide{Links: []Link{ToReleases}},
 	},
 	{
 		Type: RolloutContainersKilled, Kind: Condition, Severity: Warning,

@@ -127,7 +127,8 @@ func (m *machine) advanceRollout() {
 
 	m.recordPeakSize()
 	m.recordErrors()
-	decision := m.decide()
+	decision := m.judgeStop(m.decide())
+	m.step.Decision = decision
 	switch decision.Verdict {
 	case Bad:
 		m.reject(decision)

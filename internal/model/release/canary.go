@@ -27,7 +27,8 @@ func (m *machine) hasAnalysis() bool {
 // IsAnalyzed reports whether a rollout's canary is compared with the old droplets, once it serves. r may be nil.
 func IsAnalyzed(r *inventory.Rollout) bool {
 	isJudged := IsRunning(r) || isSuspended(r)
-	return isJudged && AwaitsCanary(r)
+	// The analysis begins again after a stop, because only the old droplets would have the failures of that time.
+	return isJudged && AwaitsCanary(r) && !hasStop(r.Outage)
 }
 
 // BeginAnalysis returns the history with which the analysis of a serving canary starts or continues. The time during a pause is analyzed
@@ -86,6 +87,8 @@ func (m *machine) advanceCanary(decision Decision) {
 		m.editGeneration().Analysis = result
 		m.step.addEvent(condition.RolloutPassed, m.Pool.Name, fmt.Sprintf("the canary of generation %d is no worse than the others",
 			m.Rollout.Generation), "")
+	case m.isTooQuiet():
+		m.skipCanary()
 	case result.Verdict == inventory.VerdictInconclusive:
 		m.editRollout().Analysis = result
 		m.pauseInconclusive(DescribeInconclusive(*m.Canary, *policy, m.Now))

@@ -23,9 +23,7 @@ func HasCollapsed(st *inventory.State, p *inventory.Pool) bool {
 		return false
 	}
 	report := verdict.ReportOf(st, p.Name)
-	latest := verdict.Counts{Requests: report.LatestRequests, Failures: report.LatestFailures}
-	failsMost := report.IsBad(verdict.Gross) && latest.Ratio() >= verdict.Gross.Ratio
-	if !failsMost || p.IsInMaintenance() || !hasGuard(p, r) {
+	if !failsMostRequests(report) || p.IsInMaintenance() || !hasGuard(p, r) {
 		return false
 	}
 

@@ -36,6 +36,7 @@ func Resume(st *inventory.State, p *inventory.Pool, now time.Time) *inventory.Ro
 	}
 	next.Paused = nil
 	next.Outage = nil
+	next.WasStopped = false
 	next.Since = now
 	next.Baseline = baselineOf(st, p)
 	return &next

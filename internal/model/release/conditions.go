@@ -27,6 +27,8 @@ func Conditions(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, no
 	switch state := StateWith(st, p, r); {
 	case state == Failed && !p.CurrentRelease().State.NeedsOperator():
 		return found("rollout failed", condition.RolloutFailed, subject()+" failed: "+r.Paused.Message, failureFix(st, p, r))
+	case MayHaveCausedOutage(st, p, r):
+		return found("rollout outage", condition.RolloutOutage, subject()+" waits: "+describeOutage(r.Outage), OutageFix(st, p, checkShared))
 	case state == SharedOutage, state == PriorOutage:
 		return found("rollout outage", condition.RolloutOutage, subject()+" waits: "+r.Outage.Message, checkShared)
 	case AreReplacementsStopped(r) && replacesRoutinely(p):
@@ -37,6 +39,9 @@ func Conditions(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, no
 		return found("rollout outage", condition.RolloutOutage, SiteDownMessage(st, r), ReturnAdvice(st, r))
 	case state == Complete && r.Outage != nil:
 		return found("rollout outage", condition.RolloutOutage, "a replacement in pool "+p.Name+" waits: "+r.Outage.Message, checkShared)
+	case state == Progressing && r.SkippedCanary != "":
+		return found("rollout canary", condition.RolloutCanarySkipped, "pool "+p.Name+": canary analysis is skipped: "+r.SkippedCanary,
+			"to analyze later releases, raise rollout.canary.deadline or rollout.canary.droplets")
 	}
 	return nil
 }

@@ -35,7 +35,7 @@ func (m *machine) rolloutDeadlines() (all []time.Time) {
 		all = append(all, deadline)
 	}
 	if IsInOutage(m.Rollout) {
-		all = append(all, m.outageDeadline(), m.recoveryDeadline())
+		all = append(all, m.outageDeadline(), m.recoveryDeadline(), m.stopAt(), m.returnAt())
 	}
 	return all
 }
@@ -75,6 +75,12 @@ func (m *machine) canaryDeadline() (deadline time.Time, applies bool) {
 func (m *machine) outageDeadline() time.Time {
 	return m.Clock.Deadline(m.Rollout.Outage.Since, time.Duration(m.policy.HealthyDeadline))
 }
+
+// stopAt returns from when the new droplets may be stopped for the stored outage.
+func (m *machine) stopAt() time.Time { return m.Clock.Deadline(m.Rollout.Outage.Since, stopDelay) }
+
+// returnAt returns until when the end of the stored outage is attributed to the stop of the new droplets.
+func (m *machine) returnAt() time.Time { return m.Clock.Deadline(m.Rollout.Outage.Stopped, stopTime) }
 
 // recoveryDeadline returns until when the new droplets may take to recover from the stored outage, after the old ones have.
 func (m *machine) recoveryDeadline() time.Time {

@@ -95,16 +95,18 @@ func clearFailure(g *inventory.Generation) {
 	g.LastLines = nil
 }
 
-// awaitOutage holds a rollout while its old and new droplets both fail. The release may be the cause, so it fails at healthy_deadline,
-// unless the failure is older than the rollout. No pool is rolled back for it.
+// awaitOutage holds a rollout while its old and new droplets both fail. The release may be the cause, so its droplets may be stopped
+// for a while. It fails at healthy_deadline, unless the failure is older than the rollout. No pool is rolled back for that.
 func (m *machine) awaitOutage(decision Decision) {
 	m.recordOutage(decision)
-	if !m.isOutageOverdue() {
-		m.permit.KeepsOld = true
-		m.permit.StopsSurge = true
+	if m.isOutageOverdue() {
+		m.fail(m.overdue(decision))
 		return
 	}
-	m.fail(m.overdue(decision))
+
+	m.advanceStop()
+	m.permit.KeepsOld = true
+	m.permit.StopsSurge = !m.awaitsReturn() || m.countStaying(m.isNew) >= max(1, m.firstRound())
 }
 
 // recordOutage stores the start of an outage. The failures so far say nothing about the release, so they only restart their

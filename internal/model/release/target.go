@@ -18,6 +18,8 @@ type Target struct {
 	Canaries, Probes int
 	// MaxRestored is up to how many droplets of the latest template the pool may take from its kept and draining ones.
 	MaxRestored int
+	// StopsNew means that the new droplets are removed without replacements, because they may have caused an outage.
+	StopsNew bool
 	// Unattainable is how many of the desired droplets a limit has never let the pool have. They do not use up max_unavailable.
 	Unattainable int
 }
@@ -42,6 +44,7 @@ func (m *machine) target() Target {
 	t := Target{Permit: m.permit, Resize: m.resize, Canaries: m.canarySize(), Unattainable: m.unattainable()}
 	t.WaivesProof = t.WaivesProof && m.isReplacing()
 	t.MaxRestored = m.maxRestored()
+	t.StopsNew = m.stopsNew()
 	if m.growsWithLatest() {
 		return t
 	}
@@ -49,6 +52,7 @@ func (m *machine) target() Target {
 	t.Fallback = m.Fallback
 	t.PrefersLatest = m.Rollout.IsStableRejected
 	switch {
+	case t.StopsNew: // the pool grows only with stable droplets
 	case BootsEarly(m.State, m.Pool):
 		t.Probes = m.earlyBoots()
 		t.MaxLatest = t.Probes
@@ -94,7 +98,7 @@ func (m *machine) isProven() bool {
 // canarySize returns how many canaries the pool needs. A paused rollout gets no more than it has.
 func (m *machine) canarySize() int {
 	switch {
-	case !m.hasCanary(), m.Pool.IsAwaiting(), m.state() == Failed:
+	case !m.hasCanary(), m.Pool.IsAwaiting(), m.state() == Failed, m.stopsNew():
 		return 0
 	case m.isHalted():
 		return min(m.firstRound(), m.countLatest(Droplet.isRequested))

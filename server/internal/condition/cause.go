@@ -98,8 +98,13 @@ func describeRecentDeploy(st *inventory.State, p *inventory.Pool, now time.Time)
 func adviseOnRelease(st *inventory.State, p *inventory.Pool, c *inventory.Condition, now time.Time) {
 	g := recentGeneration(st, p, now)
 	r := release.CurrentRollout(st, p)
-	// In a shared outage the previous release fails too. Where nodes differ, the network is at fault.
-	if g == nil || release.IsInOutage(r) || isUnreachable(st, p) {
+	if g == nil || isUnreachable(st, p) { // where nodes differ, the network is at fault
+		return
+	}
+	if release.IsInOutage(r) { // the previous release fails too
+		if release.MayHaveCausedOutage(st, p, r) {
+			c.Fix = release.OutageFix(st, p, c.Fix)
+		}
 		return
 	}
 	if g.Trigger == inventory.TriggerTemplate && release.LastGood(st, r) != nil {
