@@ -34,7 +34,7 @@ func isBackendUnproven(p *inventory.Pool, now time.Time) bool {
 // wasWatched reports whether a command has asked for a result.
 func wasWatched(t *inventory.RequestTrial) bool { return t.IsPending() || t.Result != nil }
 
-func failsMostRequests(st *inventory.State, p *inventory.Pool) bool {
+func hasReportedOutage(st *inventory.State, p *inventory.Pool) bool {
 	return verdict.ReportOf(st, p.Name).IsBad(verdict.Gross)
 }
 
@@ -45,7 +45,7 @@ func TrialOfBackend(st *inventory.State, p *inventory.Pool, before verdict.Count
 	switch previous := p.RequestTrial; {
 	case isBackendUnproven(p, now) && wasWatched(previous): // a repair must do as well as the last backend that worked
 		next.Requests, next.Failures = previous.Requests, previous.Failures
-	case failsMostRequests(st, p):
+	case hasReportedOutage(st, p):
 		return nil
 	}
 	if isAwaited {
@@ -61,7 +61,7 @@ func RepeatedRequestTrial(st *inventory.State, p *inventory.Pool, now time.Time)
 	case !isBackendUnproven(p, now), p.RequestTrial.IsPending():
 	case r.SkipsGuard: // the operator has accepted that this release fails requests
 	case IsInProgress(r), serving.IsInMaintenance(p):
-	case wasWatched(p.RequestTrial), failsMostRequests(st, p):
+	case wasWatched(p.RequestTrial), hasReportedOutage(st, p):
 		next := *p.RequestTrial
 		next.Asked = now
 		return &next
