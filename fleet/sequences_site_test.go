@@ -8,11 +8,12 @@ import (
 	"github.com/doproxy/doproxy/fleet/internal/rollout"
 	"github.com/doproxy/doproxy/internal/model/probing"
 	"github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/internal/model/trial"
 	"github.com/doproxy/doproxy/inventory"
 )
 
 const (
-	siteTick        = release.AnalysisInterval
+	siteTick        = trial.Interval
 	siteBootTime    = 4 * time.Second
 	siteHealthyTime = 10 * time.Second
 	siteDeadline    = 40 * time.Second

@@ -13,6 +13,7 @@ import (
 	"github.com/doproxy/doproxy/internal/model/eligibility"
 	"github.com/doproxy/doproxy/internal/model/judge"
 	"github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/internal/model/trial"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -160,7 +161,7 @@ func judgeBackend(p *draft.Proposal, evidence *Evidence, staged *inventory.Stage
 	areAllUp := t.downSince.IsZero() // otherwise the health checks give the better reason
 	switch result := t.result(p.View.Now); {
 	case result.Verdict == judge.Pending, !areAllUp:
-		p.Notes.WakeAt(p.View.Now.Add(release.AnalysisInterval))
+		p.Notes.WakeAt(p.View.Now.Add(trial.Interval))
 	case result.Verdict == judge.Bad:
 		rollBackBackend(p, staged, result.Message)
 	default:

@@ -71,7 +71,8 @@ func (t *backendTest) observe(s *inventory.State, staged *inventory.StagedBacken
 	t.Enforces = func(path string) bool { return slices.Contains(staged.NewChecks, path) }
 
 	t.AnalysisFailure = ""
-	if analysis := t.Clients().Judge(inventory.Canary{Deadline: inventory.Duration(time.Hour)}, now); analysis.Verdict == inventory.VerdictFailed {
+	analysis := t.Clients().Judge(inventory.Canary{Deadline: inventory.Duration(time.Hour)}, now)
+	if analysis.Verdict == inventory.VerdictFailed {
 		t.AnalysisFailure = staged.Node + " has a higher error rate than the other nodes: " + release.DescribeAnalysis(analysis)
 	}
 

@@ -12,6 +12,7 @@ import (
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/serving"
+	"github.com/doproxy/doproxy/internal/model/trial"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -133,7 +134,7 @@ func holdOfRoutes(p *draft.Pool, taker *inventory.Pool, evidence *Evidence) *rou
 		return held
 	}
 	if m != nil && !m.hasPassed() {
-		p.Notes.WakeAt(p.View.Now.Add(release.AnalysisInterval))
+		p.Notes.WakeAt(p.View.Now.Add(trial.Interval))
 		held := pendingHold(describeHold(m.result))
 		if m.result.Verdict == judge.Pending {
 			held.evidence = m.result.Message

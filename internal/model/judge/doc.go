@@ -1,5 +1,5 @@
-// Package judge answers whether a change is good, for rollouts, canaries, shifts, backend changes, route moves and first releases. Their
-// state machines collect the evidence and act on the result. Nothing here reads a clock or has an effect.
+// Package judge answers whether a change is good, for rollouts, canaries, shifts, backend changes, route moves and first releases. Package
+// trial collects the evidence. Nothing here reads a clock or has an effect.
 //
 // The first rule that matches decides:
 //

@@ -16,7 +16,7 @@ import (
 // CheckRunTime returns how long a leader takes for the result of a CheckRun at most.
 func CheckRunTime(p *inventory.Pool) time.Duration {
 	rules := firstRules(p)
-	return max(rules.Patience, rules.ReadyTime, verdict.MaxProbeTime) + AnalysisInterval
+	return max(rules.Patience, rules.ReadyTime, verdict.MaxProbeTime) + trial.Interval
 }
 
 // AdvanceChecks runs the trial of a pool's CheckRun, if that is due. known may be nil.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/timing"
+	"github.com/doproxy/doproxy/internal/model/trial"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -23,7 +24,7 @@ func (m *machine) nextDeadline() (next time.Time) {
 }
 
 func (m *machine) rolloutDeadlines() (all []time.Time) {
-	nextSample := m.Now.Add(AnalysisInterval)
+	nextSample := m.Now.Add(trial.Interval)
 	all = m.Watch.startupDeadlines()
 	if m.Watch.hasBegun() {
 		all = append(all, nextSample, m.informedAt())

@@ -31,6 +31,7 @@
 //	hold.go       what a linked pool waits for; earlyboot.go has the droplets that it boots meanwhile
 //	trial.go      replacements for max_age and rebalancing
 //	first.go      a pool's first release, which nothing can be compared with; firsttrial.go judges it
+//	checkrun.go   checks outside a rollout; checktrial.go judges them, and requesttrial.go what all clients get at once
 //	history.go    the outcome of each generation, and the target of a rollback
 //
 // docs/designs/0014-releases.md has the state diagram and the rules that the tests enumerate.

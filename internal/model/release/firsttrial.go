@@ -41,7 +41,7 @@ func AdvanceFirst(known *trial.Trial, st *inventory.State, p *inventory.Pool, no
 
 	// Most verdicts come with the first sample, and cost no further write. A wait is stored once, so its counts are those of its start.
 	until := timing.Stamp(cmp.Or(result.Until, t.Opened().Add(verdict.MaxProbeTime)))
-	isLate := now.Sub(t.Opened()) >= AnalysisInterval && until.Sub(now) > AnalysisInterval
+	isLate := now.Sub(t.Opened()) >= trial.Interval && until.Sub(now) > trial.Interval
 	if next := *p.FirstRelease; isLate && !next.Until.Equal(until) {
 		next.WaitsFor = result.Message
 		next.Until = until
@@ -54,7 +54,7 @@ func AdvanceFirst(known *trial.Trial, st *inventory.State, p *inventory.Pool, no
 func firstRules(p *inventory.Pool) judge.Rules {
 	return judge.Rules{
 		MaxErrorRate: p.MaxErrorRate(), HasChecks: len(p.RolloutChecks()) > 0, Role: judge.Instead, Names: judge.Names{New: "on its droplets"},
-		MinTime: min(AnalysisInterval, TimeToBecomeReady(p)), ReadyTime: TimeToBecomeReady(p),
+		MinTime: min(trial.Interval, TimeToBecomeReady(p)), ReadyTime: TimeToBecomeReady(p),
 		Patience: min(minHangTime, maxPatience(p)),
 	}
 }

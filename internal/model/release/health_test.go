@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/trial"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -41,7 +42,7 @@ func TestOutageOutlastsRestartsOfNewDroplet(t *testing.T) {
 		if got, want := w.state("jobs"), SharedOutage; got != want {
 			t.Fatalf("got state %s, want %s", got, want)
 		}
-		w.now = w.now.Add(2 * AnalysisInterval)
+		w.now = w.now.Add(2 * trial.Interval)
 		w.exit("jobs")
 	}
 }

@@ -123,7 +123,7 @@ func isRejected(random *rand.Rand, perSecond float64, droplets []modelDroplet) b
 				counts[turn%2].Failures++
 			}
 		}
-		hasSample := at%AnalysisInterval == phase
+		hasSample := at%trial.Interval == phase
 		if hasSample {
 			observe(w, now, counts)
 		}
@@ -214,9 +214,9 @@ func TestGuardRejectsStalledResponses(t *testing.T) {
 	start := time.Unix(1_800_000_000, 0)
 	w := newWatch(start)
 	prober := newModelProber(4)
-	for at := time.Duration(0); at < 2*timeout; at += AnalysisInterval {
+	for at := time.Duration(0); at < 2*timeout; at += trial.Interval {
 		now := start.Add(at)
-		observe(w, now, [2]verdict.Counts{1: {Requests: 100 * int64(at/AnalysisInterval)}})
+		observe(w, now, [2]verdict.Counts{1: {Requests: 100 * int64(at/trial.Interval)}})
 		prober.step(w, now, func(droplet int) (time.Duration, error) {
 			if droplet%2 == 1 {
 				return timeout, verdict.ErrStalled

@@ -80,6 +80,21 @@ func TrialAfterMaintenance(p *inventory.Pool, now time.Time) *inventory.RequestT
 	return &next
 }
 
+// RequestTrialResult returns what a command reports about a pool's RequestTrial now, and false while the leader works on a better result.
+// It is inconclusive without a record, as if an earlier version took the request.
+func RequestTrialResult(st *inventory.State, p *inventory.Pool) (result *inventory.GuardResult, isFinal bool) {
+	if IsReopened(st, st.Rollouts.Get(p.Name)) { // the kept droplets would now hide the failures
+		const message = "most requests to its release have failed, so its kept droplets restart"
+		return RecordOf(judge.Result{Failing: judge.Down, Basis: inventory.BasisClients, Message: message}), true
+	}
+
+	record := p.RequestTrial
+	if record == nil || record.IsPending() || record.Result == nil {
+		return RecordOf(judge.Result{Message: "its requests were not compared"}), !record.IsPending() || p.IsInMaintenance()
+	}
+	return record.Result, true
+}
+
 // AdvanceRequestTrial runs a pool's RequestTrial, once the nodes give all clients the change. known may be nil.
 func AdvanceRequestTrial(known *trial.Trial, st *inventory.State, p *inventory.Pool, now time.Time) TrialStep {
 	record := p.RequestTrial

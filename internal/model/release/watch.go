@@ -11,9 +11,6 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 )
 
-// AnalysisInterval is how often evidence is collected and judged.
-const AnalysisInterval = trial.Interval
-
 // IsWatched reports whether the requests to a pool's new droplets are compared with those to its old ones. A rollback by request is
 // watched too, so that its command can report the result.
 func IsWatched(st *inventory.State, p *inventory.Pool) bool {
@@ -115,10 +112,12 @@ func storedOutage(r *inventory.Rollout) *judge.Result {
 		return nil
 	}
 	basis := inventory.BasisHealthChecks
-	if reason := Reason(r.Outage.Reason); reason == RequestsFail {
+	switch Reason(r.Outage.Reason) {
+	case RequestsFail:
 		basis = inventory.BasisClients
-	} else if reason == ProbesFail {
+	case ProbesFail:
 		basis = inventory.BasisProbes
+	default:
 	}
 	return &judge.Result{Verdict: judge.Outage, Basis: basis}
 }
@@ -170,7 +169,7 @@ func (w *Watch) StartLog(time.Time) { w.isReadingLog = true }
 // EndLog records the last lines of the application's log, if there are any.
 func (w *Watch) EndLog(lines []string, now time.Time) {
 	w.isReadingLog = false
-	w.nextLog = now.Add(AnalysisInterval)
+	w.nextLog = now.Add(trial.Interval)
 	if len(lines) > 0 {
 		w.log = lines
 	}

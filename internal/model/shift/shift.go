@@ -56,7 +56,8 @@ func awaitDeclared(st *inventory.State, p *inventory.Pool, now time.Time) releas
 	if serving.CheckDeclared(st, p) != nil {
 		return release.TrialStep{WakeAt: now.Add(trial.Interval)}
 	}
-	return write(p, nil, condition.TrafficShifted, fmt.Sprintf("traffic goes to %s, as declared", inventory.WeightsOf(p.Name, p.Backend.Split)))
+	message := fmt.Sprintf("traffic goes to %s, as declared", inventory.WeightsOf(p.Name, p.Backend.Split))
+	return write(p, nil, condition.TrafficShifted, message)
 }
 
 func wait(t *trial.Trial, st *inventory.State, p *inventory.Pool, w inventory.Wait, now time.Time) release.TrialStep {

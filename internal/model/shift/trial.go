@@ -23,7 +23,8 @@ func openTrial(known *trial.Trial, st *inventory.State, s *inventory.Shift, now 
 	previous := othersIn(s.Previous, s)
 	t.New = healthyServers(st, s.Candidate)
 	t.Old = healthyServers(withChecksOf(st, s.Candidate, previous), previous...)
-	t.Before = trial.Baseline{Before: judge.Before{Clients: countsOf(s.Before), Open: s.Before.Open, Abandoned: s.Before.Abandoned}, HasWaits: true}
+	before := judge.Before{Clients: countsOf(s.Before), Open: s.Before.Open, Abandoned: s.Before.Abandoned}
+	t.Before = trial.Baseline{Before: before, HasWaits: true}
 	t.Enforces = func(path string) bool { return isEnforced(st, s, path) }
 	return t
 }

@@ -15,19 +15,26 @@ import (
 // readyAt returns when the new side last became ready in time, or zero. That takes each of its droplets if they have clients, and
 // otherwise any one.
 func (t *Trial) readyAt(role judge.Role) (last time.Time) {
+	if t.ReadyBy.IsZero() {
+		return last
+	}
+
 	hasFailed := map[string]bool{}
 	hasPassed := map[string]bool{}
 	for _, r := range t.requiredProbes() {
-		switch {
-		case r.Side != probing.New || !r.IsKnown || r.Sent.After(t.ReadyBy):
-		case t.probes.Excuse(r, t.enforces).HasFailed():
-			hasFailed[r.Droplet] = true
-		case role == judge.Ahead, hasFailed[r.Droplet] && !hasPassed[r.Droplet]:
-			last = r.Sent
-			fallthrough
-		default:
-			hasPassed[r.Droplet] = true
+		if r.Side != probing.New || !r.IsKnown || r.Sent.After(t.ReadyBy) {
+			continue
 		}
+		if t.probes.Excuse(r, t.enforces).HasFailed() {
+			hasFailed[r.Droplet] = true
+			continue
+		}
+
+		hasBecomeReady := hasFailed[r.Droplet] && !hasPassed[r.Droplet]
+		if hasBecomeReady || role == judge.Ahead {
+			last = r.Sent
+		}
+		hasPassed[r.Droplet] = true
 	}
 	return last
 }

@@ -36,7 +36,8 @@ func (s *Samples) add(node string, at time.Time, epoch string, latest, old inven
 	if s.byNode == nil {
 		s.byNode = map[string]inventory.PoolSample{}
 	}
-	s.byNode[node] = inventory.PoolSample{Time: at, Epoch: epoch, Generations: map[int64]inventory.GenerationSample{newKey: latest, oldKey: old}}
+	sides := map[int64]inventory.GenerationSample{newKey: latest, oldKey: old}
+	s.byNode[node] = inventory.PoolSample{Time: at, Epoch: epoch, Generations: sides}
 }
 
 // ByGeneration returns the samples of a pool whose new side is some of its generations.
@@ -127,7 +128,8 @@ func ByPool(st *inventory.State, p *inventory.Pool) Samples {
 }
 
 // countPool returns the requests to one pool of p's split that its shift compares, and a name for their source.
-func countPool(st *inventory.State, p *inventory.Pool, pool string, of *inventory.Samples) (counted inventory.GenerationSample, source string) {
+func countPool(st *inventory.State, p *inventory.Pool, pool string, of *inventory.Samples,
+) (counted inventory.GenerationSample, source string) {
 	sample := of.Pools[pool]
 	switch routes := of.Pools[p.Name].Split; {
 	case routes != nil: // the pools' other routes are not comparable

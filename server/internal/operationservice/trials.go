@@ -6,6 +6,7 @@ import (
 	"github.com/doproxy/doproxy/api"
 	catalog "github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/release"
+	"github.com/doproxy/doproxy/internal/model/trial"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -18,7 +19,7 @@ func awaitEvidence(what string, end time.Time) *pb.Wait {
 // stagedWait returns what the test of a pending backend change waits for, or nil before it has a node. next is when that may change.
 func stagedWait(st *inventory.State, staged *inventory.StagedBackend, now time.Time) (wait *pb.Wait, next time.Time) {
 	// leaderDelay is what the leader may take to act on a test that has ended.
-	const leaderDelay = 2 * release.AnalysisInterval
+	const leaderDelay = 2 * trial.Interval
 
 	if staged.Node == "" {
 		return nil, next
