@@ -108,3 +108,11 @@ func TestShiftIsJudged(t *testing.T) {
 		})
 	}
 }
+
+// The review of the pool's failing release runs in the same controller, and must not cancel the step's timer.
+func TestShiftAwayFromAFailingReleaseKeepsProbing(t *testing.T) {
+	run := Run{Situation: Find("fix during an outage"), Kind: Shift, Seed: 1}
+	if got, least := check(t, run).Probes, 6; got < least {
+		t.Errorf("got %d probes, want at least %d", got, least)
+	}
+}

@@ -99,9 +99,7 @@ func (c *controller) add(out *control.Plan, k key, step release.TrialStep, now t
 	if step.Wait != nil {
 		out.Report.Waits = append(out.Report.Waits, *step.Wait)
 	}
-	if !step.WakeAt.IsZero() {
-		out.Next = timing.Sooner(out.Next, step.WakeAt)
-	}
+	wake(out, step.WakeAt)
 	if step.Trial != nil {
 		c.trials[k] = step.Trial
 		c.scheduler.Plan(out, step.Trial.Need(now), c.probe, now)
@@ -116,8 +114,15 @@ func (c *controller) review(out *control.Plan, v control.View, p *inventory.Pool
 
 	review, next := known.Advance(v.State, p, v.Now)
 	c.reviews[p.Name] = review
-	out.Next = timing.Sooner(out.Next, review.Due(v.Now))
+	wake(out, review.Due(v.Now))
 	c.write(out, release.Writes{Pool: next})
+}
+
+// wake asks for another plan at a time, unless that is zero.
+func wake(out *control.Plan, at time.Time) {
+	if !at.IsZero() {
+		out.Next = timing.Sooner(out.Next, at)
+	}
 }
 
 func (c *controller) write(out *control.Plan, writes release.Writes) {

@@ -31,7 +31,7 @@ func AdvanceFirst(known *trial.Trial, st *inventory.State, p *inventory.Pool, no
 	t.New = probing.Target{State: st, Droplets: firstTargets(st, p)}
 	t.ReadyBy = t.Opened().Add(t.Rules.ReadyTime)
 	t.Start(now, 0)
-	t.Observe(trial.ByGeneration(st, p.Name, func(int64) bool { return true }), now)
+	t.Observe(trial.OfFirstRelease(st, p.Name), now)
 
 	result := withCounts(t.Result(now), t.Evidence(now))
 	if result.Verdict != judge.Pending {

@@ -134,6 +134,9 @@ func isLoadedEverywhere(st *inventory.State, p *inventory.Pool) bool {
 // concludeRequestTrial returns a record with its result. An earlier failure stands until a request succeeds.
 func concludeRequestTrial(record inventory.RequestTrial, result judge.Result, clients verdict.Counts, watched time.Duration,
 ) *inventory.RequestTrial {
+	if result.Failing == judge.StillDown { // a pool that fails as it did before only gets a warning
+		result.Failing = judge.NotFailing
+	}
 	hasFailed := func() bool { return record.Result != nil && record.Result.Verdict == inventory.VerdictFailed }
 	if !hasFailed() || clients.Requests > clients.Failures {
 		record.Result = RecordOf(result)

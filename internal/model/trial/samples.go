@@ -58,6 +58,17 @@ func ByGeneration(st *inventory.State, pool string, isNew func(generation int64)
 	return s
 }
 
+// OfFirstRelease returns the samples of a pool that has only a new side. One without generations is from before its first request.
+func OfFirstRelease(st *inventory.State, pool string) Samples {
+	s := Samples{failingPaths: verdict.FailingPaths(st, pool, nil)}
+	for node, of := range st.Samples.All() {
+		if sample, isCounted := of.Pools[pool]; isCounted {
+			s.add(node, sample.Time, sample.Epoch, analysis.Total(sample), inventory.GenerationSample{})
+		}
+	}
+	return s
+}
+
 // SplitGenerations returns the totals of a sample's new generations, and of its others.
 func SplitGenerations(sample inventory.PoolSample, isNew func(generation int64) bool) (latest, old inventory.GenerationSample) {
 	for generation, counts := range sample.Generations {
