@@ -22,6 +22,8 @@ type Request struct {
 	SkipsGuard bool `json:"-"`
 	// AwaitsServingOnly means that the server waits for none of its own verdicts after the steps of ForPool.
 	AwaitsServingOnly bool `json:"-"`
+	// HasForcedMove means that it gives the pool clients that a test had kept away.
+	HasForcedMove bool `json:"-"`
 	// IsOutsideTrial means that the call asks for no staged backend option. ForPool sets it for a deploy.
 	IsOutsideTrial bool `json:"outside_trial,omitempty"`
 

@@ -60,6 +60,10 @@ func TestBlockedRouteMovesAfterARepair(t *testing.T) {
 		"the application recovers": func(s site) { s.script("next", "v2", works) },
 		"the old pool is emptied":  func(s site) { s.expect(0, "scale shop=0") },
 		"the operator insists":     func(s site) { s.expect(4, s.moveToNext()+" --at-once", "is failing") },
+		"the operator insists later": func(s site) {
+			time.Sleep(time.Minute)
+			s.expect(4, s.moveToNext()+" --at-once", "is failing")
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			run(t, shop("desired: 1"), func(s site) {

@@ -39,6 +39,7 @@ func (r *applyRun) operationOf(st *inventory.State, d txn.Decision[applyPlan]) (
 		asked[w.Spec.Name] = change.Request{
 			HasChanges: hasChanges, HasDesired: w.HasDesired(), IsDeploy: w.Deploy != nil, SkipsGuard: w.SkipsGuard,
 			IsRestore: w.IsRestore() || w.AwaitsServingOnly, AwaitsServingOnly: w.AwaitsServingOnly, HasImage: w.IsFileWithImage(),
+			HasForcedMove: w.HasForcedMove,
 		}
 	}
 

@@ -61,6 +61,8 @@ type PoolRequest struct {
 	ignoredETag string                // the etag inside the pool of an Apply
 	lock        *inventory.PoolLock   // of a backup
 	routing     *pb.RoutingBackup     // of a backup
+	// HasForcedMove is set by PlanPool if AtOnce moves routes that were waiting for the pool.
+	HasForcedMove bool
 }
 
 // HasDesired reports whether the request sets the size of the pool.
@@ -193,7 +195,9 @@ func (e *Editor) PlanPool(ctx context.Context, st *inventory.State, asked *PoolR
 		}
 		return e.newPool(ctx, st, w, tx)
 	}
-	return e.updatePool(ctx, st, p, w, tx)
+	next, err := e.updatePool(ctx, st, p, w, tx)
+	asked.HasForcedMove = err == nil && len(next.PendingRoutes) < len(p.PendingRoutes)
+	return next, err
 }
 
 // updatePool is PlanPool for a resolved request whose pool p exists.

@@ -68,7 +68,8 @@ func withBaseline(steps []change.Step, st *inventory.State, p *inventory.Pool, a
 		before = change.UnknownBaseline()
 	}
 	wasFailing := KnownFailure(st, p, *before, time.Now()) != nil
-	before.IsAccepted = wasFailing && !asked.Deploys() && !asked.IsRestore // the pipeline's next command may deploy the fix
+	mustServe := asked.Deploys() || asked.IsRestore || asked.HasForcedMove
+	before.IsAccepted = wasFailing && !mustServe // the pipeline's next command may deploy the fix
 
 	last := slices.IndexFunc(steps, func(s change.Step) bool { return s.Kind == change.Apply || s.Kind == change.Healthy })
 	switch {
