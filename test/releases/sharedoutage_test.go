@@ -100,6 +100,15 @@ func TestNewLeaderJudgesTheStopOfAnOutage(t *testing.T) {
 	}
 }
 
+// addDropletIDs adds the existing droplets of the pool shop to a set.
+func (s site) addDropletIDs(seen map[int]bool) {
+	for _, d := range s.ExistingDroplets() {
+		if slices.Contains(d.Tags, "is-shop") {
+			seen[d.ID] = true
+		}
+	}
+}
+
 func TestGoodReleaseOutlastsAnUnrelatedOutage(t *testing.T) {
 	for name, tc := range map[string]struct {
 		keys    string
@@ -119,16 +128,9 @@ func TestGoodReleaseOutlastsAnUnrelatedOutage(t *testing.T) {
 			run(t, shop(tc.keys), func(s site) {
 				defer s.startVisitors(5)()
 				seen := map[int]bool{}
-				record := func() {
-					for _, d := range s.ExistingDroplets() {
-						if slices.Contains(d.Tags, "is-shop") {
-							seen[d.ID] = true
-						}
-					}
-				}
 				s.beginOutage(tc.flaw)
 				for range tc.length / time.Second {
-					record()
+					s.addDropletIDs(seen)
 					time.Sleep(time.Second)
 				}
 				s.script("shop", "v1", tc.old)
@@ -136,7 +138,7 @@ func TestGoodReleaseOutlastsAnUnrelatedOutage(t *testing.T) {
 
 				s.expect(0, "rollout status shop --follow --timeout 30m")
 				s.wantList("serving", s.serving(), "v2", "v2")
-				if record(); len(seen) > tc.created {
+				if s.addDropletIDs(seen); len(seen) > tc.created {
 					s.t.Errorf("got %d droplets in all, want at most %d", len(seen), tc.created)
 				}
 			})

@@ -31,6 +31,7 @@ type moveKey struct {
 	pool       string
 	probed     string // the pool, or a target of its split
 	generation int64
+	route      string
 }
 
 // UpdateChecks keeps a check for each change in a state that needs one. The change then waits for the probes of CheckNeeds.
@@ -52,28 +53,39 @@ func (e *Evidence) selectMoves(s *inventory.State, now time.Time) {
 	known := e.moves
 	e.moves = map[moveKey]*move{}
 	for p := range s.Pools.Values() {
-		checks := checksOfMove(s, p)
-		if len(checks) == 0 {
+		if len(p.PendingRoutes) == 0 {
 			continue
 		}
-
-		taker := withMovingRoutes(p)
-		with := withPool(s, taker)
-		for key, droplets := range checks {
-			probed := s.Pools.Get(key.probed)
-			without := withoutMove(s, taker, probed)
-			m := known[key]
-			if m == nil || !slices.Equal(m.taker.RolloutChecks(), probed.RolloutChecks()) { // probes of other checks say nothing
-				m = &move{Trial: trial.Open(nil, trial.RouteMove, "", now)}
-				m.ReadyBy = readyBy(probed, droplets, now)
-				m.Before.Clients = reportedCounts(s, without.Droplets)
-				m.AcceptsClientErrors = true
-			}
-			m.taker = probed
-			m.New = probing.Target{State: with, Droplets: droplets}
-			m.Old = without
-			e.moves[key] = m
+		routes := keptRoutes(s, p)
+		for _, route := range routes[:min(len(routes), probing.Budget)] {
+			e.selectMovesOfRoute(s, p, route, known, now)
 		}
+	}
+}
+
+// selectMovesOfRoute adds the checks of one route. An application may work for one of a pool's hosts or paths, and fail for the next.
+func (e *Evidence) selectMovesOfRoute(s *inventory.State, p *inventory.Pool, route inventory.PendingRoute, known map[moveKey]*move,
+	now time.Time,
+) {
+	single := *p
+	single.PendingRoutes = []inventory.PendingRoute{route}
+	taker := withMovingRoutes(&single)
+	with := withPool(s, taker)
+	for key, droplets := range checksOfMove(s, p) {
+		key.route = route.Matcher.Describe(route.Host, route.Path)
+		probed := s.Pools.Get(key.probed)
+		without := withoutMove(s, taker, probed)
+		m := known[key]
+		if m == nil || !slices.Equal(m.taker.RolloutChecks(), probed.RolloutChecks()) { // probes of other checks say nothing
+			m = &move{Trial: trial.Open(nil, trial.RouteMove, key.route, now)}
+			m.ReadyBy = readyBy(probed, droplets, now)
+			m.Before.Clients = reportedCounts(s, without.Droplets)
+			m.AcceptsClientErrors = true
+		}
+		m.taker = probed
+		m.New = probing.Target{State: with, Droplets: droplets}
+		m.Old = without
+		e.moves[key] = m
 	}
 }
 
@@ -114,7 +126,8 @@ func (e *Evidence) CheckNeeds(now time.Time) (needs []probing.Need) {
 }
 
 func (k moveKey) compare(other moveKey) int {
-	return cmp.Or(cmp.Compare(k.pool, other.pool), cmp.Compare(k.probed, other.probed), cmp.Compare(k.generation, other.generation))
+	return cmp.Or(cmp.Compare(k.pool, other.pool), cmp.Compare(k.probed, other.probed), cmp.Compare(k.generation, other.generation),
+		cmp.Compare(other.route, k.route))
 }
 
 // decidingMove returns the check of a pool's move that matters most: one that blocks it, or else one that holds it, and the newest of
@@ -266,13 +279,9 @@ func withoutMove(s *inventory.State, taker, probed *inventory.Pool) probing.Targ
 // checksOfMove groups the droplets that would get a pool's routes by pool and generation. A fix must not vouch for the release that it
 // replaces, nor one side of a split for the other.
 func checksOfMove(s *inventory.State, p *inventory.Pool) map[moveKey][]*inventory.Droplet {
-	if len(p.PendingRoutes) == 0 {
-		return nil
-	}
-
 	all := map[moveKey][]*inventory.Droplet{}
 	for _, d := range serving.ServersOfRoutes(s, p) {
-		key := moveKey{p.Name, d.Pool, d.Generation}
+		key := moveKey{pool: p.Name, probed: d.Pool, generation: d.Generation}
 		all[key] = append(all[key], d)
 	}
 	return all

@@ -225,3 +225,30 @@ func TestBlockedMoveOutlastsAnOutageAndPassesAfterARepair(t *testing.T) {
 		t.Errorf("got %+v after the repair, want a verified move", m.result)
 	}
 }
+
+func TestEachMovingHostIsProbed(t *testing.T) {
+	s := &inventory.State{}
+	taker := &inventory.Pool{PoolSpec: inventory.PoolSpec{Name: "b", Backend: inventory.Backend{Hosts: []string{"good.test", "bad.test"}}}}
+	taker.PendingRoutes = []inventory.PendingRoute{{Host: "good.test", From: "a"}, {Host: "bad.test", From: "a"}}
+	s.Pools.Set("a", &inventory.Pool{PoolSpec: inventory.PoolSpec{Name: "a"}})
+	s.Pools.Set("b", taker)
+	for _, pool := range []string{"a", "b"} {
+		s.Droplets.Set(pool+"-0", &inventory.Droplet{Name: pool + "-0", Pool: pool, Phase: inventory.Serving})
+	}
+	s = s.With(s.Pools, s.Droplets)
+
+	p := prober{took: time.Millisecond, respond: func(s *inventory.State) error {
+		if b := s.Pools.Get("b"); b != nil && b.Backend.Hosts[0] == "bad.test" {
+			return errServer
+		}
+		return nil
+	}}
+	var e Evidence
+	p.runUntil(&e, func() bool {
+		e.UpdateChecks(s, p.now())
+		return e.decidingMove("b").hasPassed() || e.decidingMove("b").isBlocked()
+	})
+	if got := e.decidingMove("b"); !got.isBlocked() {
+		t.Errorf("got %+v, want a block", got.result)
+	}
+}

@@ -36,9 +36,7 @@ func (b *Builder) withVerdicts(steps []change.Step, after *inventory.State, p *i
 	steps = withFirstRelease(steps, p, asked, res)
 	steps = withCheckRun(steps, after, p, asked, res)
 	if p.RequestTrial.IsPending() && change.ChangesStagedField(res) {
-		for i := range steps {
-			steps[i].WatchesRequests = steps[i].Kind == change.Apply
-		}
+		steps = markApply(steps, p.Name, func(step *change.Step) { step.WatchesRequests = true })
 	}
 	if asked.HasChanges {
 		return steps
