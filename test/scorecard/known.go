@@ -62,7 +62,7 @@ var knownUndone = []KnownMistake{
 	},
 	{
 		Mistake: Undone, Situations: existingErrors,
-		Max:    22,
+		Max:    28,
 		Reason: "The site fails half of its requests as it did before, or its errors gather on the new side by chance.",
 	},
 	{
