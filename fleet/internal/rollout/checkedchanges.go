@@ -205,7 +205,9 @@ func withMovingRoutes(p *inventory.Pool) *inventory.Pool {
 			hasHost[r.Host] = true
 		}
 	}
-	moves := func(host, path string) bool { return isMoving[place{inventory.CanonicalHost(host), inventory.CanonicalPath(path)}] }
+	moves := func(host, path string) bool {
+		return isMoving[place{inventory.CanonicalHost(host), inventory.CanonicalPath(path)}]
+	}
 	isMovingHost := func(host string) bool { return hasHost[inventory.CanonicalHost(host)] }
 
 	narrowed := *p

@@ -3,6 +3,7 @@ package trial
 import (
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/fleet/analysis"
@@ -116,7 +117,7 @@ func ByPool(st *inventory.State, p *inventory.Pool) Samples {
 
 	for node, of := range st.Samples.All() {
 		var latest, old inventory.GenerationSample
-		epoch := ""
+		var epochs []string
 		for _, pool := range p.SplitPools() {
 			sample := of.Pools[pool]
 			if len(sample.Generations) == 0 || p.Shift.Weights[pool] == 0 {
@@ -124,7 +125,7 @@ func ByPool(st *inventory.State, p *inventory.Pool) Samples {
 			}
 
 			counted, source := countPool(st, p, pool, of)
-			epoch += pool + sample.Epoch + source
+			epochs = append(epochs, pool, sample.Epoch, source)
 			if pool == candidate {
 				latest = counted
 				s.open += waiting(sample)
@@ -133,7 +134,7 @@ func ByPool(st *inventory.State, p *inventory.Pool) Samples {
 				s.oldOpen += waiting(sample)
 			}
 		}
-		s.add(node, of.Pools[candidate].Time, epoch, latest, old)
+		s.add(node, of.Pools[candidate].Time, strings.Join(epochs, " "), latest, old)
 	}
 	return s
 }
