@@ -202,7 +202,8 @@ func TestExitCodeContract(t *testing.T) {
 			p.expectTwice(cli.ExitTimeout, refused, apply, p.file(nextImage))
 		},
 		"a canary without traffic outlasts the timeout": func(p pipeline) {
-			p.expectTwice(cli.ExitTimeout, "generation 2 canary", "apply --timeout 1m -f", p.file(nextImage, "rollout: {", "rollout: {canary: {}, "))
+			file := p.file(nextImage, "rollout: {", "rollout: {canary: {}, guard: none, ") // a guard would take the canary's place
+			p.expectTwice(cli.ExitTimeout, "generation 2 canary", "apply --timeout 1m -f", file)
 			p.expect(cli.ExitOK, "has 3 droplets serving", "scale web=2")
 		},
 		"an undeletable droplet fills max": func(p pipeline) {

@@ -147,7 +147,7 @@ func TestJobsSurviveLeaderChanges(t *testing.T) {
 
 //test:tier full (slow)
 func TestJobsRunOnServingRelease(t *testing.T) {
-	runJobs(t, 1, everyMinute, "rollout: {canary: {duration: 20m}}", func(c jobRig) {
+	runJobs(t, 1, everyMinute, "rollout: {canary: {duration: 20m}, guard: none}", func(c jobRig) {
 		wantImage := func(image string) {
 			if run := c.nextRun(); run.Image != image {
 				c.t.Fatalf("got %+v, want %s", run, image)

@@ -92,7 +92,7 @@ func TestEarlyBootLeavesRoomForTheRestOfTheSource(t *testing.T) {
 		t.Run("limit "+limit, func(t *testing.T) {
 			runMigrations(t, 1, func(c migrationRig) {
 				c.Doproxy("apply", "-f", writeFile(t, "limits: {droplets: "+limit+"}\npools:\n- "+linkedWorker+"\n- {name: shop, min: 3, "+
-					checksHealth+", rollout: {canary: {droplets: 1}}, template: {container: {image: 'shop:v1', port: 8080}}}"))
+					checksHealth+", rollout: {canary: {droplets: 1}, guard: none}, template: {container: {image: 'shop:v1', port: 8080}}}"))
 				c.Doproxy("deploy", "shop", "shop:v2", "--no-wait")
 				time.Sleep(90 * time.Second)
 				c.wantContainer("jobs-1", want)

@@ -223,10 +223,12 @@ func TestSharedOutageHoldsTheRollout(t *testing.T) {
 	for name, test := range map[string]struct {
 		fault dosim.Behaviour
 		every time.Duration
+		// created includes the new droplets twice if the nodes report the outage, because they are then stopped once.
+		created int64
 	}{
-		"requests fail":      {failsAll, fiveHertz},
-		"probes fail":        {failsAll, 0},
-		"health checks fail": {dosim.Behaviour{Unhealthy: true}, 0},
+		"requests fail":      {failsAll, fiveHertz, 6},
+		"probes fail":        {failsAll, 0, 4},
+		"health checks fail": {dosim.Behaviour{Unhealthy: true}, 0, 6},
 	} {
 		t.Run(name+", and recover", func(t *testing.T) {
 			runGuarded(t, keys, func(c guardRig) {
@@ -239,7 +241,7 @@ func TestSharedOutageHoldsTheRollout(t *testing.T) {
 
 				c.script("shop:", dosim.Behaviour{})
 				c.wantWithout(c.expect(0, "rollout status shop --follow"), "unverified")
-				c.wantCreated("shop", 4)
+				c.wantCreated("shop", test.created)
 			})
 		})
 		t.Run(name+" until the deadline", func(t *testing.T) {
@@ -252,7 +254,7 @@ func TestSharedOutageHoldsTheRollout(t *testing.T) {
 				c.script("shop:", dosim.Behaviour{})
 				time.Sleep(30 * time.Second)
 				c.wantServing(c.old...)
-				c.wantCreated("shop", 4)
+				c.wantCreated("shop", test.created)
 				c.expect(0, "rollout resume shop", "Success")
 			})
 		})
