@@ -123,3 +123,19 @@ func TestBackupWithoutSecretsKeepsDropletsOpen(t *testing.T) {
 		t.Error("got a cluster that takes no further backup, want one that still takes the credentials of a backup with secrets")
 	}
 }
+
+func TestBackupWithoutSecretsKeepsProtection(t *testing.T) {
+	c := newCluster(t, 1)
+	c.apply(webPool())
+	protected := droplet(0, inventory.Serving)
+	protected.Protected = true
+	c.put(protected)
+
+	var got string
+	for export := must(c.nodes[0].cluster.Export(t.Context(), &pb.ExportRequest{RecoveryData: true})); got == ""; {
+		got = must(export.Recv()).GetRecoveryData()
+	}
+	if !strings.Contains(got, protected.Name) {
+		t.Errorf("got %s, want the protected droplet %s", got, protected.Name)
+	}
+}

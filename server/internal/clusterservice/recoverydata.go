@@ -59,10 +59,10 @@ func safeguardsOf(st *inventory.State) recoveryData {
 	return data
 }
 
-// exportSafeguards returns the recovery data of a backup without secrets, or nothing if no droplet is open.
+// exportSafeguards returns the recovery data of a backup without secrets, or nothing if no droplet is protected or open.
 func exportSafeguards(st *inventory.State) []*pb.ExportResponse {
 	data := safeguardsOf(st)
-	if len(data.Open) == 0 {
+	if len(data.Protected)+len(data.Open) == 0 {
 		return nil
 	}
 	data.LacksSecrets = true
