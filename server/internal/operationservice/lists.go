@@ -28,8 +28,10 @@ func (s *Service) stepWaits(step change.Step, begun inventory.Revision) waits {
 		return s.sizeWaits(step.Pool)
 	case change.Apply:
 		return s.applyWaits(step)
-	case change.Backend, change.Healthy:
-		return waits{&backendWait{service: s, pool: step.Pool, wait: change.PoolWait{Kind: step.Kind}}}
+	case change.Backend:
+		return waits{exists, &backendWait{pool: step.Pool}}
+	case change.Healthy:
+		return waits{exists, &restoredHealthWait{pool: step.Pool}}
 	case change.MaintenanceOn, change.MaintenanceOff:
 		return s.maintenanceWaits(step)
 	case change.Work:

@@ -43,22 +43,6 @@ func (w *rolloutTolerance) evaluate(_ *inventory.State, prior status, now time.T
 	return prior
 }
 
-// backendWait waits until every HAProxy has a pool's backend, or until a droplet passes its health check.
-type backendWait struct {
-	service *Service
-	pool    string
-	wait    change.PoolWait
-}
-
-func (w *backendWait) evaluate(st *inventory.State, _ status, now time.Time) status {
-	p, err := cluster{w.service, st}.Pool(w.pool)
-	if err != nil {
-		return status{err: err}
-	}
-	m, err := w.wait.Progress(p, now)
-	return status{op: m, next: w.wait.Deadline, err: err}
-}
-
 // lastVerdict succeeds immediately, with the outcome of a pool's last release.
 type lastVerdict struct {
 	views *view.Builder

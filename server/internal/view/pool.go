@@ -150,10 +150,15 @@ func LaggingNodes(st *inventory.State, p *inventory.Pool) []*pb.LaggingNode {
 func (b *Builder) FullPool(st *inventory.State, p *inventory.Pool, hasSecrets bool) *pb.Pool {
 	m := api.PoolToProto(st.Meta, p, st.PoolServers(p.Name), hasSecrets)
 	b.SetStatus(m, st, p)
-	m.Conditions = api.ConditionsToProto(
-		slices.Concat(condition.Blockers(st, p), condition.ReportedFor(st, p.Name), condition.RejectingNodes(st, p),
-			pending.FirewallConditions(st, p), running.Compare(st, p).Conditions(), condition.OfHeldRedirect(st, p)))
+	m.Conditions = PoolConditions(st, p)
 	m.LaggingNodes = LaggingNodes(st, p)
 	m.StagedBackend = api.StagedBackendToProto(st.StagedBackends.Get(p.Name))
 	return m
+}
+
+// PoolConditions returns what delays or affects a pool.
+func PoolConditions(st *inventory.State, p *inventory.Pool) []*pb.Condition {
+	return api.ConditionsToProto(
+		slices.Concat(condition.Blockers(st, p), condition.ReportedFor(st, p.Name), condition.RejectingNodes(st, p),
+			pending.FirewallConditions(st, p), running.Compare(st, p).Conditions(), condition.OfHeldRedirect(st, p)))
 }
