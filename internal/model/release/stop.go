@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/doproxy/doproxy/internal/model/judge"
+	"github.com/doproxy/doproxy/internal/model/trial"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -66,7 +67,7 @@ func (m *machine) judgeStop(compared Decision) Decision {
 
 	outage := m.Rollout.Outage
 	switch {
-	case !m.hasOutageEnded(), m.IsFrozen:
+	case !m.doOldWorkAgain(), m.IsFrozen:
 		return Decision{Verdict: Outage, Reason: Reason(outage.Reason), Message: outage.Message}
 	case m.awaitsReturn(), m.isStopOver(): // too late to blame the release
 		return compared
@@ -131,23 +132,17 @@ func (m *machine) doClientsFailAnyway() bool {
 	if m.healthOutage() != nil {
 		return m.areMostOldDown() && m.areNewDown()
 	}
-	return failsMostRequests(verdict.ReportOf(m.State, m.Pool.Name))
+	return trial.IsOutageReported(verdict.ReportOf(m.State, m.Pool.Name))
 }
 
-// hasOutageEnded reports whether the old droplets work again. A missing report does not show that.
-func (m *machine) hasOutageEnded() bool {
+// doOldWorkAgain reports whether old droplets are up, and their requests show the end of the outage.
+func (m *machine) doOldWorkAgain() bool {
 	if m.areMostOldDown() || !slices.ContainsFunc(m.Droplets, func(d Droplet) bool { return d.isUp() && !m.isNew(d) }) {
 		return false
 	}
-	latest := verdict.ReportOf(m.State, m.Pool.Name).Latest()
+	basis := inventory.BasisClients
 	if m.healthOutage() != nil {
-		return latest != verdict.Bad
+		basis = inventory.BasisHealthChecks
 	}
-	return latest == verdict.Good
-}
-
-// failsMostRequests reports whether most requests fail, also in the last seconds.
-func failsMostRequests(report verdict.Report) bool {
-	latest := verdict.Counts{Requests: report.LatestRequests, Failures: report.LatestFailures}
-	return report.IsBad(verdict.Gross) && latest.Ratio() >= verdict.Gross.Ratio
+	return trial.IsRecoveryReported(verdict.ReportOf(m.State, m.Pool.Name), basis)
 }

@@ -63,3 +63,19 @@ func hasRecovered(e judge.Evidence, outage inventory.Basis) bool {
 	succeeds := func(w verdict.Window) bool { return len(w) > 0 && w[len(w)-1].Ratio() < verdict.Gross.Ratio }
 	return outage == inventory.BasisHealthChecks || slices.ContainsFunc(sides, succeeds)
 }
+
+// While the new droplets are stopped, a trial has only one side. The nodes' reports then stand in for its evidence.
+
+// IsOutageReported reports whether most of a pool's requests fail, also in the last seconds.
+func IsOutageReported(report verdict.Report) bool {
+	latest := verdict.Counts{Requests: report.LatestRequests, Failures: report.LatestFailures}
+	return report.IsBad(verdict.Gross) && latest.Ratio() >= verdict.Gross.Ratio
+}
+
+// IsRecoveryReported is hasRecovered for a pool's report. A missing report does not end an outage that clients have shown.
+func IsRecoveryReported(report verdict.Report, outage inventory.Basis) bool {
+	if outage == inventory.BasisHealthChecks {
+		return report.Latest() != verdict.Bad
+	}
+	return report.Latest() == verdict.Good
+}
