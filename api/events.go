@@ -37,6 +37,7 @@ func ConditionToProto(c inventory.Condition) *pb.Condition {
 		Droplet:      DropletName(c.Pool, c.Droplet),
 		Node:         NodeName(c.Node),
 		Message:      secret.Hide(c.Message),
+		Detail:       secret.Hide(c.Detail),
 		Fix:          secret.Hide(c.Fix),
 		Parameters:   secret.HideAll(c.Parameters),
 		StartTime:    Timestamp(c.Since),

@@ -363,6 +363,8 @@ type Condition struct {
 	Droplet string    `json:"droplet,omitempty"`
 	Node    string    `json:"node,omitempty"`
 	Message string    `json:"message"`
+	// Detail is Message without the pool's name, for a place that already names the pool. It is empty if Message fits there too.
+	Detail string `json:"detail,omitempty"`
 	// Fix is what a person can do about it: a command or a setting; empty when it
 	// passes by itself.
 	Fix string `json:"fix,omitempty"`
@@ -381,6 +383,13 @@ type Condition struct {
 	Recorded bool `json:"-"`
 	// IsCapped says that its pool's max_severity makes it a warning. It is set when the condition is read, by condition.Cap.
 	IsCapped bool `json:"-"`
+}
+
+// WithDetail returns the condition with a message that names its pool, and then gives a detail.
+func (c Condition) WithDetail(detail string) Condition {
+	c.Message = "pool " + c.Pool + ": " + detail
+	c.Detail = detail
+	return c
 }
 
 // Usage is what of the limits is used.

@@ -18,9 +18,8 @@ func (p *pool) report(st *inventory.State, record *inventory.Pool) {
 	p.conditions = nil
 	add := func(kind inventory.EventType, message, fix string, parameters map[string]string) {
 		p.conditions = append(p.conditions, inventory.Condition{
-			Key: string(kind) + " " + record.Name, Type: kind, Pool: record.Name, Message: "pool " + record.Name + ": " + message, Fix: fix,
-			Parameters: parameters,
-		})
+			Key: string(kind) + " " + record.Name, Type: kind, Pool: record.Name, Fix: fix, Parameters: parameters,
+		}.WithDetail(message))
 	}
 	if d := &p.decision; record.Autoscaling.ChangesSize() && d.Desired < d.Wanted && limitFixes[d.LimitedBy] != "" {
 		add(condition.AutoscalerLimited, fmt.Sprintf("needs %d droplets but is limited to %d: %s", d.Wanted, d.Desired, d.LimitedBy),

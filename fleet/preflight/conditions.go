@@ -40,8 +40,8 @@ func (a *answer) conditions(s *inventory.State, p *inventory.Pool) []inventory.C
 func newCondition(kind inventory.EventType, p *inventory.Pool, field, message string) inventory.Condition {
 	return inventory.Condition{
 		Key: strings.Join([]string{string(kind), p.Name, field}, " "), Type: kind, Pool: p.Name,
-		Message: "pool " + p.Name + ": " + message, Parameters: map[string]string{condition.ParameterField: field},
-	}
+		Parameters: map[string]string{condition.ParameterField: field},
+	}.WithDetail(message)
 }
 
 // unreachableRegions returns a condition for each of a pool's regions that no load balancer has a route to. Check omits them, because

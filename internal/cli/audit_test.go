@@ -106,7 +106,7 @@ func TestEventsCommand(t *testing.T) {
 		{Id: "01E", Time: timestamppb.New(epoch), Type: "droplet.requested", Pool: "pools/web", Droplet: "pools/web/droplets/web-1", Parameters: map[string]string{"identity": "token:ci"}},
 		{Id: "01F", Time: timestamppb.New(epoch), Type: "audit.call", Message: "token:ci called", Parameters: map[string]string{"identity": "token:ci"}},
 	}
-	b.want(0, "2026-03-01T12:00:00Z pool.scaled web: wanted: 1 → 2, by request of token:ci\n"+
+	b.want(0, "2026-03-01T12:00:00Z pool.scaled web: wanted: 1 → 2, by request (for token:ci)\n"+
 		"2026-03-01T12:00:00Z droplet.requested web-1: (for token:ci)\n2026-03-01T12:00:00Z audit.call cluster: token:ci called\n", "", "events")
 	var answer struct{ Events []struct{ ID string } }
 	if got := b.run("events", "--audit", "-o", "json"); json.Unmarshal([]byte(got.out), &answer) != nil || len(answer.Events) != 3 {

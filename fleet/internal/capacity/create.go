@@ -266,8 +266,7 @@ func (demand Demand) reserveQueued(p *draft.Pool, usage *Usage, waiting []*draft
 // reportPartialList reports that a pool waits for a complete list.
 func reportPartialList(view *observe.View, notes *draft.Notes, pool *inventory.Pool) {
 	notes.AwaitList(timing.Later(view.RestoredAt(pool), view.Term))
-	notes.AddCondition("partial "+pool.Name, condition.FleetHeld, pool.Name, "", fmt.Sprintf(
-		"pool %s: DigitalOcean's droplet list is incomplete and "+
-			"may omit unrecorded droplets: creates are suspended until it is complete, or this leader has waited %.0f minutes", pool.Name,
-		observe.MaxListWait.Minutes()))
+	notes.AddPoolCondition("partial "+pool.Name, condition.FleetHeld, pool.Name, fmt.Sprintf(
+		"DigitalOcean's droplet list is incomplete and may omit unrecorded droplets: "+
+			"creates are suspended until it is complete, or this leader has waited %.0f minutes", observe.MaxListWait.Minutes()))
 }

@@ -124,8 +124,7 @@ func (gr *grower) reportLimits() {
 		why += fmt.Sprintf("; %s is still billed because its deletion fails (%s)", m.Name, gr.view.Deletion(m.ID).Failure)
 		fix = text.RaiseLimit + ", or delete " + m.Name + " at DigitalOcean"
 	}
-	gr.notes.AddCondition(string(gr.blocked.headroom.kind)+" "+p.Name(), gr.blocked.headroom.kind, p.Name(), "",
-		fmt.Sprintf("pool %s: %s: %s", p.Name(), what, why)).Fix = fix
+	gr.notes.AddPoolCondition(string(gr.blocked.headroom.kind)+" "+p.Name(), gr.blocked.headroom.kind, p.Name(), what+": "+why).Fix = fix
 }
 
 func are(n int) string { return fmt.Sprintf("%d %s", n, text.Plural(n, "is", "are")) }

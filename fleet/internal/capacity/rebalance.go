@@ -21,13 +21,13 @@ func proposeMisplaced(p *draft.Pool, target rollout.Target, usage *Usage) (all [
 		return nil
 	}
 	if !slices.ContainsFunc(p.Droplets(), p.IsOnTrial) && !release.MayStartReplacement(p.View.State, p.Record()) {
-		p.Notes.AddCondition("rebalance "+p.Name(), condition.RebalanceWaiting, p.Name(), "",
-			fmt.Sprintf("pool %s: the rebalance is waiting until its requests no longer fail", p.Name()))
+		p.Notes.AddPoolCondition("rebalance "+p.Name(), condition.RebalanceWaiting, p.Name(),
+			"the rebalance is waiting until its requests no longer fail")
 		return nil
 	}
 	if p.IsAnyRegionDown() { // any placement would be temporary
-		p.Notes.AddCondition("rebalance "+p.Name(), condition.RebalanceWaiting, p.Name(), "",
-			fmt.Sprintf("pool %s: the rebalance is waiting until all its regions have recovered and are stable", p.Name()))
+		p.Notes.AddPoolCondition("rebalance "+p.Name(), condition.RebalanceWaiting, p.Name(),
+			"the rebalance is waiting until all its regions have recovered and are stable")
 		return nil
 	}
 	for _, m := range affordable(p, usage, misplaced(p, usage)) {

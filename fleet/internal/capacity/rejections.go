@@ -106,7 +106,7 @@ func UpdateVariants(pool *draft.Pool, usage *Usage) *draft.Proposal {
 }
 
 func reportRejectedVariant(p *draft.Pool, usage *Usage, r *inventory.RefusedVariant) {
-	message, fix := fmt.Sprintf("pool %s: DigitalOcean rejected creating droplets of variant %s: %s", p.Name(), r.Variant, r.Reason), ""
+	message, fix := fmt.Sprintf("DigitalOcean rejected creating droplets of variant %s: %s", r.Variant, r.Reason), ""
 	switch {
 	case r.Field != "":
 		fix = "correct " + p.TemplateField(r.TemplateHash, r.Field) + " with `doproxy apply`"
@@ -122,6 +122,6 @@ func reportRejectedVariant(p *draft.Pool, usage *Usage, r *inventory.RefusedVari
 	default:
 		return // the next create shows whether it is available
 	}
-	raised := p.Notes.AddCondition("variant "+p.Name()+" "+r.Variant, condition.VariantRefused, p.Name(), "", message)
+	raised := p.Notes.AddPoolCondition("variant "+p.Name()+" "+r.Variant, condition.VariantRefused, p.Name(), message)
 	raised.Fix, raised.Parameters = fix, map[string]string{condition.ParameterVariant: r.Variant}
 }

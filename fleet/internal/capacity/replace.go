@@ -208,6 +208,6 @@ func (demand Demand) reportHealing(p *draft.Pool, isRecreating bool) {
 	if isRecreating {
 		how = "a limit prevents an extra droplet, so the old one, which serves no traffic, is removed first"
 	}
-	p.Notes.AddCondition("replaced "+p.Name(), condition.HealingReplacing, p.Name(), "", fmt.Sprintf("pool %s: %s %s replaced: %s", p.Name(),
+	p.Notes.AddPoolCondition("replaced "+p.Name(), condition.HealingReplacing, p.Name(), fmt.Sprintf("%s %s replaced: %s",
 		text.FirstNames(names), text.Plural(len(names), "is being", "are being"), how))
 }

@@ -177,8 +177,8 @@ func (gr *grower) reportNoVariant() {
 	if gr.blocked.isCostLimited {
 		kind, fix = condition.LimitCostHourly, text.RaiseOrFree
 	}
-	gr.notes.AddCondition(string(kind)+" "+p.Name(), kind, p.Name(), "", fmt.Sprintf("pool %s: %d of %d desired droplets %s: %s",
-		p.Name(), gr.blocked.forVariant, p.Record().Desired,
+	gr.notes.AddPoolCondition(string(kind)+" "+p.Name(), kind, p.Name(), fmt.Sprintf("%d of %d desired droplets %s: %s",
+		gr.blocked.forVariant, p.Record().Desired,
 		text.Plural(gr.blocked.forVariant, "waits", "wait"), gr.blocked.noVariant)).Fix = fix
 }
 

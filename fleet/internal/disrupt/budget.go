@@ -54,9 +54,9 @@ func ReportDeferred(p *draft.Pool, n int) {
 		return
 	}
 	_, leaving, all := removalBudget(p)
-	p.Notes.AddCondition("limit.leave_percent "+p.Name(), condition.LimitLeavePercent, p.Name(), "", fmt.Sprintf(
-		"pool %s: %d %s for removal: limits.leave_percent is %d%% and %d of %d %s being removed; the next starts when one is deleted",
-		p.Name(), n, text.Plural(n, "droplet is waiting", "droplets are waiting"),
+	p.Notes.AddPoolCondition("limit.leave_percent "+p.Name(), condition.LimitLeavePercent, p.Name(), fmt.Sprintf(
+		"%d %s for removal: limits.leave_percent is %d%% and %d of %d %s being removed; the next starts when one is deleted",
+		n, text.Plural(n, "droplet is waiting", "droplets are waiting"),
 		p.View.Limits().LeavePercent, leaving, all, text.Plural(leaving, "is", "are"))).Fix = text.RaiseLimit
 }
 

@@ -95,10 +95,10 @@ func accountForSurplus(p *draft.Pool, candidates []draft.Candidate) (
 func reportHeldSurplus(p *draft.Pool, held []*draft.Droplet, serving int) {
 	why := ""
 	if !p.Record().RestoredAt.IsZero() {
-		why = ", whose record is older than its droplets"
+		why = "its record is older than its droplets, and "
 	}
 	p.ReportHeld("surplus",
-		fmt.Sprintf("pool %s%s: %d of %d serving droplets are surplus without a scale-in request: blocked by the scale-in guard",
-			p.Name(), why, len(held), serving),
+		fmt.Sprintf("%s%d of %d serving droplets are surplus without a scale-in request: blocked by the scale-in guard",
+			why, len(held), serving),
 		fmt.Sprintf("remove them with `doproxy confirm %s`, or set the desired size with `doproxy scale %[1]s=N`", p.Name()), held)
 }

@@ -28,12 +28,12 @@ func (p *Pool) Refresh(candidates []Candidate) []Candidate {
 }
 
 // ReportHeld reports droplets that are kept until an operator confirms their removal.
-func (p *Pool) ReportHeld(what, message, fix string, held []*Droplet) {
+func (p *Pool) ReportHeld(what, detail, fix string, held []*Droplet) {
 	names := make([]string, 0, len(held))
 	for _, m := range held {
 		names = append(names, m.Name)
 	}
-	p.Notes.AddCondition(what+" "+p.Name(), condition.FleetHeld, p.Name(), "", message, names...).Fix = fix
+	p.Notes.AddPoolCondition(what+" "+p.Name(), condition.FleetHeld, p.Name(), detail, names...).Fix = fix
 }
 
 // HasReplacement reports whether a replacement for a droplet has been requested.

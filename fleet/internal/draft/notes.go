@@ -80,3 +80,10 @@ func (n *Notes) AddCondition(key string, kind inventory.EventType, pool, droplet
 	})
 	return &n.Conditions[len(n.Conditions)-1]
 }
+
+// AddPoolCondition is AddCondition for a whole pool, whose name begins the message.
+func (n *Notes) AddPoolCondition(key string, kind inventory.EventType, pool, detail string, names ...string) *inventory.Condition {
+	c := n.AddCondition(key, kind, pool, "", "", names...)
+	*c = c.WithDetail(detail)
+	return c
+}

@@ -144,9 +144,9 @@ func reportEjections(p *draft.Pool, ejected []*draft.Droplet, left []outlier) {
 		if len(ejected) > 1 {
 			why = ", because they perform far worse than the other droplets"
 		}
-		p.Notes.AddCondition("ejected "+p.Name(), condition.HealingEjected, p.Name(), "", fmt.Sprintf(
-			"pool %s: %s %s no requests while ejected%s",
-			p.Name(), text.FirstNames(namesOf(ejected)), text.Plural(len(ejected), "gets", "get"), why)).Fix =
+		p.Notes.AddPoolCondition("ejected "+p.Name(), condition.HealingEjected, p.Name(), fmt.Sprintf(
+			"%s %s no requests while ejected%s",
+			text.FirstNames(namesOf(ejected)), text.Plural(len(ejected), "gets", "get"), why)).Fix =
 			"check the application's log on the droplet"
 	}
 	if len(left) == 0 {
@@ -161,9 +161,9 @@ func reportEjections(p *draft.Pool, ejected []*draft.Droplet, left []outlier) {
 	if first.Upstream != nil {
 		remove = "drain " + first.Upstream.Name
 	}
-	p.Notes.AddCondition("outliers "+p.Name(), condition.HealingOutliers, p.Name(), "", fmt.Sprintf(
-		"pool %s: %s %s far worse than the other droplets but still %s requests, because %s. %s: %s",
-		p.Name(), text.FirstNames(namesOf(outliers)),
+	p.Notes.AddPoolCondition("outliers "+p.Name(), condition.HealingOutliers, p.Name(), fmt.Sprintf(
+		"%s %s far worse than the other droplets but still %s requests, because %s. %s: %s",
+		text.FirstNames(namesOf(outliers)),
 		text.Plural(len(left), "performs", "perform"), text.Plural(len(left), "gets", "get"), whyNotEjected(p, first), first.Name,
 		outlierReason(left[0].vote))).Fix = "check the application's log on the droplet; `doproxy " + remove + "` removes it"
 }

@@ -59,8 +59,8 @@ func ReportFailingChecks(p *draft.Pool) {
 		why = first.Boot.Message
 		fix = "see `doproxy logs --app --pool " + p.Name() + "`"
 	}
-	p.Notes.AddCondition("check failing "+p.Name(), condition.PoolCheckFailing, p.Name(), "", fmt.Sprintf(
-		"pool %s: new droplet %s fails its health check: %s", p.Name(), first.Name, why)).Fix = fix
+	p.Notes.AddPoolCondition("check failing "+p.Name(), condition.PoolCheckFailing, p.Name(), fmt.Sprintf(
+		"new droplet %s fails its health check: %s", first.Name, why)).Fix = fix
 }
 
 // isContainerUp is false while a droplet's container is known to be starting or crashing, which explains its failing checks.

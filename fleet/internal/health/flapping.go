@@ -1,7 +1,6 @@
 package health
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/doproxy/doproxy/fleet/internal/draft"
@@ -44,7 +43,7 @@ func isFlappingWithPool(p *draft.Pool, status Status, d *inventory.Droplet) bool
 
 // reportFlapping reports that most of a pool is flapping.
 func reportFlapping(p *draft.Pool) {
-	p.Notes.AddCondition("healing "+p.Name(), condition.HealingHeld, p.Name(), "", fmt.Sprintf(
-		"pool %s: most droplets are flapping: the application or its health check is the likely cause, so none is replaced",
-		p.Name())).Fix = "see `doproxy droplet list` for health check results"
+	p.Notes.AddPoolCondition("healing "+p.Name(), condition.HealingHeld, p.Name(),
+		"most droplets are flapping: the application or its health check is the likely cause, so none is replaced").Fix =
+		"see `doproxy droplet list` for health check results"
 }

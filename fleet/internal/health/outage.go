@@ -194,7 +194,7 @@ func reportOutage(p *draft.Pool, o *inventory.RegionOutage) {
 	there := p.CountAwaiting(func(region string) bool { return region == o.Region })
 	clock := func(t time.Time) string { return t.UTC().Format("15:04Z") }
 	kind, fix := condition.RegionOutage, fixForOutage
-	message := fmt.Sprintf("pool %s: all droplets in %s have been unreachable since %s", p.Name(), o.Region, clock(o.Since))
+	message := fmt.Sprintf("all droplets in %s have been unreachable since %s", o.Region, clock(o.Since))
 	switch {
 	case there == 0:
 	case p.Regions.Elsewhere == observe.ElsewhereUnknown:
@@ -205,9 +205,9 @@ func reportOutage(p *draft.Pool, o *inventory.RegionOutage) {
 	}
 	if !o.BackSince.IsZero() {
 		kind, fix = condition.RegionBack, ""
-		message = fmt.Sprintf("pool %s: %s recovered at %s. The replacements in other regions are kept until %s in case it fails again",
-			p.Name(), o.Region, clock(o.BackSince), clock(p.View.Deadline(o.BackSince, stabilizationOf(o))))
+		message = fmt.Sprintf("%s recovered at %s. The replacements in other regions are kept until %s in case it fails again",
+			o.Region, clock(o.BackSince), clock(p.View.Deadline(o.BackSince, stabilizationOf(o))))
 	}
-	n := p.Notes.AddCondition(string(kind)+" "+p.Name()+" "+o.Region, kind, p.Name(), "", message)
+	n := p.Notes.AddPoolCondition(string(kind)+" "+p.Name()+" "+o.Region, kind, p.Name(), message)
 	n.Fix, n.Recorded = fix, true
 }

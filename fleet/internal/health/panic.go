@@ -120,7 +120,7 @@ func reportPanic(p *draft.Pool, down []*draft.Droplet, serving int) {
 		fix = "find the cause with `doproxy droplet list " + p.Name() + "`. Only if the recent release is at fault, " +
 			release.UndoCommand(p.View.State, p.Record()) + " rolls it back"
 	}
-	p.Notes.AddCondition("healing "+p.Name(), condition.HealingHeld, p.Name(), "", fmt.Sprintf(
-		"pool %s: %d of %d droplets fail their health check. The application or the check is the likely cause, so %s",
-		p.Name(), len(down), serving, outcome)).Fix = fix
+	p.Notes.AddPoolCondition("healing "+p.Name(), condition.HealingHeld, p.Name(), fmt.Sprintf(
+		"%d of %d droplets fail their health check. The application or the check is the likely cause, so %s",
+		len(down), serving, outcome)).Fix = fix
 }

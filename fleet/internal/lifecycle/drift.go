@@ -51,9 +51,9 @@ func (pr *poolReconciler) reportDrifts() {
 		return cmp.Or(cmp.Compare(a.droplet, b.droplet), cmp.Compare(a.description, b.description))
 	})
 	if n := len(pr.listed.drifts); n > maxConditions {
-		pr.notes.AddCondition("drift "+p.Name(), pr.listed.drifts[0].kind, p.Name(), "", fmt.Sprintf(
-			"pool %s: %d droplets have drifted; for example, %s %s",
-			p.Name(), n, pr.listed.drifts[0].droplet, pr.listed.drifts[0].description)).Fix = "`doproxy verify` lists them"
+		pr.notes.AddPoolCondition("drift "+p.Name(), pr.listed.drifts[0].kind, p.Name(), fmt.Sprintf(
+			"%d droplets have drifted; for example, %s %s",
+			n, pr.listed.drifts[0].droplet, pr.listed.drifts[0].description)).Fix = "`doproxy verify` lists them"
 		return
 	}
 	for _, d := range pr.listed.drifts {

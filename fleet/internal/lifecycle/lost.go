@@ -181,6 +181,6 @@ func (pr *poolReconciler) markLost(dead []*draft.Droplet) {
 		pr.calls.Get(m.ID, pr.view.Now.Add(-pr.view.Settings.PollIdle))
 	}
 	pr.notes.WakeAt(pr.view.Now.Add(pr.view.Settings.PollIdle))
-	p.ReportHeld("gone", fmt.Sprintf("pool %s: DigitalOcean reports %d of %d serving droplets as deleted, but they pass HAProxy's health "+
-		"checks: blocked by the scale-in guard", p.Name(), len(up), serving), fixForLost(p.Name()), up)
+	p.ReportHeld("gone", fmt.Sprintf("DigitalOcean reports %d of %d serving droplets as deleted, but they pass HAProxy's health "+
+		"checks: blocked by the scale-in guard", len(up), serving), fixForLost(p.Name()), up)
 }

@@ -197,9 +197,9 @@ func holdChanges(p *draft.Pool, serving []change, all int) {
 		return cmp.Compare(a.droplet.Name, b.droplet.Name)
 	})
 	d := first.droplet.Droplet
-	p.Notes.AddCondition("changed "+p.Name(), condition.FleetHeld, p.Name(), "", fmt.Sprintf(
-		"pool %s: DigitalOcean's list changed for %d of %d droplets simultaneously (for %s, the %s): the changes are not applied",
-		p.Name(), len(serving), all, d.Name, strings.Join(changes(d, first.listed), ", the "))).Fix =
+	p.Notes.AddPoolCondition("changed "+p.Name(), condition.FleetHeld, p.Name(), fmt.Sprintf(
+		"DigitalOcean's list changed for %d of %d droplets simultaneously (for %s, the %s): the changes are not applied",
+		len(serving), all, d.Name, strings.Join(changes(d, first.listed), ", the "))).Fix =
 		"if the changes are correct, accept them with `doproxy verify --repair`"
 }
 

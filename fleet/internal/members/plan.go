@@ -226,5 +226,5 @@ func (p *planner) record(kind inventory.EventType, u *inventory.Upstream, what s
 
 // reportf raises a condition. A pool has one of each type, which names the first server.
 func (p *planner) reportf(kind inventory.EventType, fix, format string, args ...any) {
-	p.notes.AddCondition(string(kind)+" "+p.pool.Name, kind, p.pool.Name, "", "pool "+p.pool.Name+": "+fmt.Sprintf(format, args...)).Fix = fix
+	p.notes.AddPoolCondition(string(kind)+" "+p.pool.Name, kind, p.pool.Name, fmt.Sprintf(format, args...)).Fix = fix
 }

@@ -48,7 +48,7 @@ func (st Style) related(worst view.Finding) string {
 			fmt.Fprintf(&b, "  and %d more, which --verbose shows\n", len(worst.Related)-i)
 			break
 		}
-		isGiven := slices.ContainsFunc(fixes, func(given string) bool { return strings.Contains(given, f.Fix) })
+		isGiven := slices.ContainsFunc(fixes, func(given string) bool { return prose.Quotes(given, f.Fix) })
 		isSecondBest := st.Brief && worst.HasBetterFix(f)
 		if isGiven || isSecondBest {
 			f.Fix = ""

@@ -130,7 +130,7 @@ func (out *result) check(in *input, p pool, steps []progress) {
 	if p.tcpPort != 0 {
 		if check.Problem, check.Fix = in.blocksClients(p.tcpPort, false); check.Problem != "" {
 			out.conditions = append(out.conditions,
-				newCondition(condition.FirewallBlocked, "clients", p.name, "pool "+p.name+": "+check.Problem, check.Fix))
+				newCondition(condition.FirewallBlocked, "clients", p.name, "", check.Fix).WithDetail(check.Problem))
 		}
 	}
 	if problem, fix := in.blocksBalancers(p); problem != "" {

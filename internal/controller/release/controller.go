@@ -94,8 +94,8 @@ func (c *controller) plan(v control.View) (out control.Plan) {
 			fix := strings.TrimSuffix(api.ReleaseFix(p.Name, string(r.State))+", "+problem.RollbackAlternative(st, p), ", ")
 			out.Report.Conditions = append(out.Report.Conditions, inventory.Condition{
 				Key: string(condition.ForReleaseState(r.State)) + " " + p.Name, Type: condition.ForReleaseState(r.State), Pool: p.Name, Recorded: true,
-				Message: "pool " + p.Name + ": " + r.Message, Fix: fix,
-			})
+				Fix: fix,
+			}.WithDetail(r.Message))
 		}
 	}
 	c.watchExits(v, &out)

@@ -23,7 +23,7 @@ func poolDelay(p *pb.Pool, conditions []*pb.Condition) string {
 		if c.Pool != p.Name || p.CreateBackoff.GetMessage() != "" {
 			continue
 		}
-		why := strings.TrimPrefix(c.Message, "pool "+poolID(p)+": ")
+		why := cmp.Or(c.GetDetail(), c.GetMessage())
 		if c.Fix == "" {
 			return why
 		}
@@ -36,18 +36,18 @@ func poolID(p *pb.Pool) string { return strings.TrimPrefix(p.Name, "pools/") }
 
 // poolObstacle returns why the pool will not get its droplets without the user's help, or nil.
 func poolObstacle(p *pb.Pool) error {
-	why := fmt.Sprintf("pool %s has %d of %d droplets: %s", poolID(p), p.Serving, p.GetDesired(), p.CreateBackoff.GetMessage())
+	why := p.CreateBackoff.GetMessage()
 	var fix []string
 	switch {
 	case cloud.IsDropletLimit(p.CreateBackoff.GetMessage()):
-		why = strings.TrimSuffix(why, " ("+cloud.DropletLimitFix+")")
+		why = "the account has reached its droplet limit"
 		fix = []string{cloud.DropletLimitFix}
 	case p.CreateBackoff.GetRefusedField() == "" && p.CreateBackoff.GetStopTime() == nil:
 		return nil
 	case p.CreateBackoff.GetFix() != "":
 		fix = []string{p.CreateBackoff.GetFix()}
 	}
-	return refused(why, fix...)
+	return refused(fmt.Sprintf("pool %s has %d of %d droplets: %s", poolID(p), p.Serving, p.GetDesired(), why), fix...)
 }
 
 // awaitPools waits until the pools have their desired droplets, or until DigitalOcean rejects one for a reason that will not pass.

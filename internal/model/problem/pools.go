@@ -1,10 +1,6 @@
 package problem
 
-import (
-	"strings"
-
-	"github.com/doproxy/doproxy/inventory"
-)
+import "github.com/doproxy/doproxy/inventory"
 
 // CompareWorkersLast sorts problems by the names of their pools, which may be empty. Clients do not wait for workers, so those come last.
 func CompareWorkersLast(st *inventory.State, a, b string) int {
@@ -16,6 +12,3 @@ func CompareWorkersLast(st *inventory.State, a, b string) int {
 	}
 	return rank(a) - rank(b)
 }
-
-// WithoutPool returns a message for a place that already names its pool.
-func WithoutPool(message, pool string) string { return strings.TrimPrefix(message, "pool "+pool+": ") }

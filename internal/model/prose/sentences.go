@@ -34,7 +34,8 @@ func FirstSentence(text string) string {
 	return first
 }
 
-// Quotes reports whether a text includes a message, which may begin one of its sentences.
+// Quotes reports whether a text includes a message, which may begin one of its sentences. It only keeps output from repeating
+// itself, and works for any wording.
 func Quotes(text, message string) bool {
 	return strings.Contains(text, message) || strings.Contains(text, Capitalize(message))
 }

@@ -19,6 +19,9 @@ func Conditions(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, no
 	found := func(key string, kind inventory.EventType, message, fix string) []inventory.Condition {
 		return []inventory.Condition{{Key: key + " " + p.Name, Type: kind, Pool: p.Name, Message: message, Fix: fix}}
 	}
+	foundInPool := func(key string, kind inventory.EventType, detail, fix string) []inventory.Condition {
+		return []inventory.Condition{found(key, kind, "", fix)[0].WithDetail(detail)}
+	}
 	subject := func() string {
 		return "the rollout of " + describeNumber(st, p.Name, r.Generation) + " in pool " + p.Name
 	}
@@ -32,15 +35,15 @@ func Conditions(st *inventory.State, p *inventory.Pool, r *inventory.Rollout, no
 	case state == SharedOutage, state == PriorOutage:
 		return found("rollout outage", condition.RolloutOutage, subject()+" waits: "+r.Outage.Message, checkShared)
 	case AreReplacementsStopped(r) && replacesRoutinely(p):
-		message := "pool " + p.Name + ": replacements are stopped for max_age and rebalancing: " + r.ReplacementStop.Message
-		return found("replacements", condition.RolloutReplacementsStopped, message,
+		detail := "replacements are stopped for max_age and rebalancing: " + r.ReplacementStop.Message
+		return foundInPool("replacements", condition.RolloutReplacementsStopped, detail,
 			"apply a fixed template, or retry with `doproxy resume "+p.Name+"`")
 	case IsSiteDown(st, r, now):
 		return found("rollout outage", condition.RolloutOutage, SiteDownMessage(st, r), ReturnAdvice(st, r))
 	case state == Complete && r.Outage != nil:
 		return found("rollout outage", condition.RolloutOutage, "a replacement in pool "+p.Name+" waits: "+r.Outage.Message, checkShared)
 	case state == Progressing && r.SkippedCanary != "":
-		return found("rollout canary", condition.RolloutCanarySkipped, "pool "+p.Name+": canary analysis is skipped: "+r.SkippedCanary,
+		return foundInPool("rollout canary", condition.RolloutCanarySkipped, "canary analysis is skipped: "+r.SkippedCanary,
 			"to analyze later releases, raise rollout.canary.deadline or rollout.canary.droplets")
 	}
 	return nil

@@ -110,16 +110,14 @@ func KillWarning(st *inventory.State, p *inventory.Pool, now time.Time) (found [
 // KillCondition returns the warning that the containers on some droplets of a pool were killed.
 func KillCondition(p *inventory.Pool, droplets []string) inventory.Condition {
 	names := prose.List(droplets, listedNames)
-	message := fmt.Sprintf("pool %s: the container on %s did not exit after its stop signal, and was killed", p.Name, names)
+	message := fmt.Sprintf("the container on %s did not exit after its stop signal, and was killed", names)
 	fix := "set template.container.stop_signal to a signal that the application handles, or set policy.drain_deadline to give it longer"
 	if p.Worker {
-		message = fmt.Sprintf("pool %s: the worker on %s did not exit within %s of its stop signal, and was killed, possibly during a job",
-			p.Name, names, p.Policy.WithDefaults().DrainDeadline)
+		message = fmt.Sprintf("the worker on %s did not exit within %s of its stop signal, and was killed, possibly during a job",
+			names, p.Policy.WithDefaults().DrainDeadline)
 		fix = "set template.container.stop_signal to a signal that the worker handles, or raise policy.drain_deadline for longer jobs"
 	}
-	return inventory.Condition{
-		Key: "killed " + p.Name, Type: condition.RolloutContainersKilled, Pool: p.Name, Message: message, Fix: fix,
-	}
+	return inventory.Condition{Key: "killed " + p.Name, Type: condition.RolloutContainersKilled, Pool: p.Name, Fix: fix}.WithDetail(message)
 }
 
 // GroupKillWarnings returns the KillWarning of a pool whose rollout has ended, and of the linked pools that followed it.

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/doproxy/doproxy/internal/model/problem"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -56,7 +55,7 @@ func conditionFindings(conditions []*pb.Condition) (all []Finding) {
 func conditionFinding(c *pb.Condition, node string) Finding {
 	f := Finding{ID: strings.TrimSuffix("condition-"+c.GetKey()+"-"+ID(node), "-"), Type: c.GetType(), Tone: severityTone(c),
 		About:   cmp.Or(c.GetPool(), c.GetNode(), node),
-		Message: problem.WithoutPool(c.GetMessage(), ID(c.GetPool())),
+		Message: cmp.Or(c.GetDetail(), c.GetMessage()),
 		Fix:     c.GetFix(), Since: at(c.GetStartTime()), Names: Few(IDs(c.GetHeldDroplets())), Condition: c}
 	for _, name := range []string{c.GetDroplet(), cmp.Or(node, c.GetNode())} {
 		if name != "" && name != f.About && !strings.HasPrefix(f.Message, ID(name)+" ") {

@@ -11,6 +11,7 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/healthcheck"
+	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -166,7 +167,7 @@ func isCheckQuoted(findings []Finding, d *pb.Droplet) bool {
 	if !failsEverywhere || hasOtherReason {
 		return false
 	}
-	return slices.ContainsFunc(findings, func(f Finding) bool { return f.About == d.GetPool() && strings.Contains(f.Message, result) })
+	return slices.ContainsFunc(findings, func(f Finding) bool { return f.About == d.GetPool() && prose.Quotes(f.Message, result) })
 }
 
 // withDetails relates each detail to the first finding about its pool that explains it, or is such a detail too.

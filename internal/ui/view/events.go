@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/condition"
+	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
@@ -17,18 +18,24 @@ var EventColumns = []Column[*pb.Event]{
 	{Head: "When", Cell: func(e *pb.Event) Cell { return Cell{Time: at(e.GetTime()), Clock: true} }},
 	{Head: "About", Cell: func(e *pb.Event) Cell { return Cell{Text: EventSubject(e), Name: cmp.Or(e.GetPool(), e.GetNode())} }},
 	text("By", EventActor).spare(),
-	{Head: "What", Cell: func(e *pb.Event) Cell {
-		text := strings.NewReplacer("_", " ", "-", " ", ".", " ").Replace(e.GetType())
-		if e.GetType() == string(condition.PoolRefused) {
-			text = "DigitalOcean rejected a create"
-		}
-		if rest, repeats := strings.CutPrefix(e.GetMessage(), text[strings.LastIndexByte(text, ' ')+1:]+" "); repeats {
-			text += " " + rest
-		} else if e.GetMessage() != "" {
-			text += ": " + strings.TrimPrefix(e.GetMessage(), text+": ")
-		}
-		return Cell{Text: WithFix(text, e.GetFix())}
-	}},
+	{Head: "What", Cell: func(e *pb.Event) Cell { return Cell{Text: WithFix(describeEvent(e), e.GetFix())} }},
+}
+
+var typeWords = strings.NewReplacer("_", " ", "-", " ", ".", " ")
+
+// describeEvent returns an event's type in words, and its message.
+func describeEvent(e *pb.Event) string {
+	title := typeWords.Replace(e.GetType())
+	if e.GetType() == string(condition.PoolRefused) {
+		title = "DigitalOcean rejected a create"
+	}
+	switch {
+	case e.GetMessage() == "":
+		return title
+	case prose.Quotes(e.GetMessage(), title):
+		return e.GetMessage()
+	}
+	return title + ": " + e.GetMessage()
 }
 
 // EventActor returns the identity whose request caused an event, or "" if there is none.
@@ -43,18 +50,13 @@ func EventLine(e *pb.Event) string {
 	return text
 }
 
-// EventMessage is an event's message, and who caused it. Programs read it: it stays as it was released, also where the name stands
-// within the message.
+// EventMessage is an event's message, and who caused it.
 func EventMessage(e *pb.Event) string {
 	who := EventActor(e)
-	message := e.GetMessage()
-	switch {
-	case who == "" || strings.Contains(message, who):
-		return message
-	case strings.Contains(message, "by request"):
-		return strings.Replace(message, "by request", "by request of "+who, 1)
+	if who == "" || prose.Quotes(e.GetMessage(), who) {
+		return e.GetMessage()
 	}
-	return strings.TrimSpace(message + " (for " + who + ")")
+	return strings.TrimSpace(e.GetMessage() + " (for " + who + ")")
 }
 
 // EventSubject is what an event is about: a droplet, or without one a pool, or a node.

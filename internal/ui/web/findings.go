@@ -169,7 +169,7 @@ func (c cluster) advise(k *card, suspect *pb.Rollout) {
 		k.Buttons = appendNew(k.Buttons, buttons...)
 		k.Links = appendNew(k.Links, links...)
 		isReplaced := guideOf(f).ReplacesFix && len(buttons)+len(links) > 0 && !c.cannotStart(f)
-		isGiven := slices.ContainsFunc(k.Fixes, func(given string) bool { return strings.Contains(given, f.Fix) })
+		isGiven := slices.ContainsFunc(k.Fixes, func(given string) bool { return messages.Quotes(given, f.Fix) })
 		isSecondBest := len(k.Buttons)+len(k.Fixes) > 0 && f.ID != k.ID && k.HasBetterFix(f)
 		isOnlyAdvice := keepsRelease && f.ID == k.ID
 		isNeedless := (isReplaced && !isOnlyAdvice) || isGiven || isSecondBest

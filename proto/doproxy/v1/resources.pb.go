@@ -4978,7 +4978,10 @@ type Condition struct {
 	// Droplets held by the scale-in guard. ConfirmScaleIn allows their deletion.
 	HeldDroplets []string `protobuf:"bytes,10,rep,name=held_droplets,json=heldDroplets,proto3" json:"held_droplets,omitempty"`
 	// How urgent the condition is.
-	Severity      Severity `protobuf:"varint,11,opt,name=severity,proto3,enum=doproxy.v1.Severity" json:"severity,omitempty"`
+	Severity Severity `protobuf:"varint,11,opt,name=severity,proto3,enum=doproxy.v1.Severity" json:"severity,omitempty"`
+	// The message without the pool's name, for a place that already names the pool. Empty if the
+	// message fits there too.
+	Detail        string `protobuf:"bytes,12,opt,name=detail,proto3" json:"detail,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5088,6 +5091,13 @@ func (x *Condition) GetSeverity() Severity {
 		return x.Severity
 	}
 	return Severity_SEVERITY_UNSPECIFIED
+}
+
+func (x *Condition) GetDetail() string {
+	if x != nil {
+		return x.Detail
+	}
+	return ""
 }
 
 // What is wrong, as the CLI and the web UI show it. Older versions send none.
@@ -8206,7 +8216,7 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\x06region\x18\x02 \x01(\tB\x03\xe0A\x03R\x06region\x12\x1d\n" +
 	"\aserving\x18\x03 \x01(\x05B\x03\xe0A\x03R\aserving\x12\x13\n" +
 	"\x02up\x18\x04 \x01(\x05B\x03\xe0A\x03R\x02up\x128\n" +
-	"\alatency\x18\x05 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x03R\alatency\"\xb8\x04\n" +
+	"\alatency\x18\x05 \x01(\v2\x19.google.protobuf.DurationB\x03\xe0A\x03R\alatency\"\xd5\x04\n" +
 	"\tCondition\x12\x15\n" +
 	"\x03key\x18\x01 \x01(\tB\x03\xe0A\x03R\x03key\x12\x17\n" +
 	"\x04type\x18\x02 \x01(\tB\x03\xe0A\x03R\x04type\x12(\n" +
@@ -8226,7 +8236,8 @@ const file_doproxy_v1_resources_proto_rawDesc = "" +
 	"\rheld_droplets\x18\n" +
 	" \x03(\tB\x17\xe0A\x03\xfaA\x11\n" +
 	"\x0fdoproxy/DropletR\fheldDroplets\x125\n" +
-	"\bseverity\x18\v \x01(\x0e2\x14.doproxy.v1.SeverityB\x03\xe0A\x03R\bseverity\x1a=\n" +
+	"\bseverity\x18\v \x01(\x0e2\x14.doproxy.v1.SeverityB\x03\xe0A\x03R\bseverity\x12\x1b\n" +
+	"\x06detail\x18\f \x01(\tB\x03\xe0A\x03R\x06detail\x1a=\n" +
 	"\x0fParametersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"A\n" +

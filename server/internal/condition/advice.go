@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/condition"
-	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/serving"
 	"github.com/doproxy/doproxy/internal/model/verdict"
@@ -19,20 +18,20 @@ func adviseOnDeploy(st *inventory.State, p *inventory.Pool, c *inventory.Conditi
 	case mayQueueBeDown(st, r): // the fix names their queue
 		keepRelease(c)
 	case doOnlyOldFail(st, r):
-		c.Message = prose.Sentences(c.Message, "only the old droplets fail")
+		addSentences(c, "only the old droplets fail")
 		c.Fix = adviseFinishing(r, c.Fix)
 		keepRelease(c)
 	case c.Type == inventory.EventPoolErrors && didOnlyOldFail(st, p, now):
-		c.Message = prose.Sentences(c.Message, "only the old droplets failed, and they have left the pool")
+		addSentences(c, "only the old droplets failed, and they have left the pool")
 		c.Fix = "keep the release, and confirm with `doproxy status` that the errors end"
 		keepRelease(c)
 	case release.UndoesOnlyJobs(st, p, release.LastGood(st, r)):
-		c.Message = prose.Sentences(c.Message, "a rollback would change only the scheduled jobs")
+		addSentences(c, "a rollback would change only the scheduled jobs")
 		keepRelease(c)
 	case release.DidRollbackTargetBetter(st, r, failingShare(st, r, c)):
 		c.Fix = adviseRollback(st, p, c.Fix)
 	default:
-		c.Message = prose.Sentences(c.Message, "the previous release did no better")
+		addSentences(c, "the previous release did no better")
 		keepRelease(c)
 	}
 }

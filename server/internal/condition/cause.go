@@ -9,7 +9,6 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/internal/model/healthcheck"
-	"github.com/doproxy/doproxy/internal/model/problem"
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/serving"
@@ -45,12 +44,12 @@ func addCause(st *inventory.State, p *inventory.Pool, c *inventory.Condition, pr
 	if isCrashing { // that is why the check fails
 		check = ""
 	}
-	why := problem.WithoutPool(cause.Message, p.Name)
+	why := cmp.Or(cause.Detail, cause.Message)
 	if cause.Type == condition.AutoscalerLimited { // overloaded droplets fail their check too
-		c.Message = prose.Sentences(c.Message, why, check)
+		addSentences(c, why, check)
 		keepRelease(c)
 	} else {
-		c.Message = prose.Sentences(c.Message, check, why)
+		addSentences(c, check, why)
 	}
 	fix := remedyOf(st, cause)
 	if healthcheck.IsRateLimited(result) && !isCrashing { // new droplets would soon fail in the same way
@@ -61,13 +60,22 @@ func addCause(st *inventory.State, p *inventory.Pool, c *inventory.Condition, pr
 		return
 	}
 
-	c.Message = prose.Sentences(c.Message, describeRecentDeploy(st, p, now))
+	addSentences(c, describeRecentDeploy(st, p, now))
 	if cause.Type == condition.AutoscalerLimited {
 		adviseBeyondLimit(st, p, c, now)
 	}
 	// Those fixes only say where to look, while any other cause knows its remedy.
 	if lacksRemedy := fix.text == "" || isCrashing; lacksRemedy && c.Fix != "" {
 		adviseOnRelease(st, p, c, now)
+	}
+}
+
+// addSentences continues a condition's message with the sentences that are not empty.
+func addSentences(c *inventory.Condition, sentences ...string) {
+	more := prose.Sentences(sentences...)
+	c.Message = prose.Sentences(c.Message, more)
+	if c.Detail != "" {
+		c.Detail = prose.Sentences(c.Detail, more)
 	}
 }
 
@@ -190,9 +198,9 @@ func explainMissingDroplets(st *inventory.State, p *inventory.Pool, c *inventory
 	switch {
 	case hasCause && c.Type == inventory.EventPoolDown: // addCauses has quoted it
 	case failsToStart(st, p):
-		c.Message = prose.Sentences(c.Message, BootFailure(st, p).GetMessage())
+		addSentences(c, BootFailure(st, p).GetMessage())
 	case blocksCreates:
-		c.Message = prose.Sentences(c.Message, problem.WithoutPool(cause.Message, p.Name))
+		addSentences(c, cmp.Or(cause.Detail, cause.Message))
 	}
 	if count, _ := CountServing(st, p.Name); count == 0 && (blocksCreates || !hasCause) {
 		setFix(c, cmp.Or(remedyOf(st, cause), createFix(st, p), remedyOf(st, *c)))

@@ -42,7 +42,7 @@ func diagnose(st *inventory.State, h *pb.Health, caller auth.Identity, effects *
 	h.Diagnosis = problem.Fold(h.GetProblems(), causes)
 	for _, p := range h.Diagnosis.Problems {
 		if c := p.Condition; c.GetSeverity() > pb.Severity_SEVERITY_INFO && !effects.hasOwnProblem(c) {
-			c.Message = effects.lead(c)
+			effects.lead(c)
 		}
 		p.Log = visibleLog(st, p, caller)
 		for i, c := range p.Related {

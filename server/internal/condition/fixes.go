@@ -44,7 +44,9 @@ func ForIncidents(st *inventory.State, local []inventory.Condition, now time.Tim
 	causes := releaseCauses(st, shown)
 	effects := newImpact(st, all, func(string) bool { return true }, now)
 	for i, c := range shown {
-		all[i].Message = effects.lead(c)
+		effects.lead(c)
+		all[i].Message = c.GetMessage()
+		all[i].Detail = "" // a page names no pool elsewhere
 		source := all[i]
 		if isFixedByCause(st, c, causes) {
 			source = all[slices.Index(shown, causes[c])]

@@ -9,7 +9,6 @@ import (
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/condition"
-	"github.com/doproxy/doproxy/internal/model/problem"
 	"github.com/doproxy/doproxy/internal/model/prose"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
@@ -40,23 +39,19 @@ func newImpact(st *inventory.State, problems []inventory.Condition, mayName func
 	return m
 }
 
-// lead returns a condition's message after a sentence on what clients get, if it needs one.
-func (m *impact) lead(c *pb.Condition) string {
+// lead begins a condition's message with a sentence on what clients get, if it needs one.
+func (m *impact) lead(c *pb.Condition) {
 	if !condition.Of(c.GetType()).Paging.AddsImpact {
-		return c.GetMessage()
+		return
 	}
-	pool := api.ID(c.GetPool())
-	cause := problem.WithoutPool(c.GetMessage(), pool)
-	if p := m.st.Pools.Get(pool); p != nil {
-		return prose.Sentences(m.describePool(p), cause)
+	var effect string
+	if p := m.st.Pools.Get(api.ID(c.GetPool())); p != nil {
+		effect = m.describePool(p)
+	} else {
+		effect = m.ofCluster()
 	}
-	return prose.Sentences(m.ofCluster(), cause)
-}
-
-// hasOwnProblem reports whether another problem says what the clients of a condition's pool get.
-func (m *impact) hasOwnProblem(c *pb.Condition) bool {
-	p := m.st.Pools.Get(api.ID(c.GetPool()))
-	return p != nil && m.outageOf(p) != nil
+	c.Message = prose.Sentences(effect, cmp.Or(c.GetDetail(), c.GetMessage()))
+	c.Detail = ""
 }
 
 // outageOf returns why a pool does not serve as usual, or nil.
