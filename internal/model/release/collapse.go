@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/judge"
+	"github.com/doproxy/doproxy/internal/model/trial"
 	"github.com/doproxy/doproxy/internal/model/verdict"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -23,7 +24,7 @@ func HasCollapsed(st *inventory.State, p *inventory.Pool) bool {
 		return false
 	}
 	report := verdict.ReportOf(st, p.Name)
-	if !failsMostRequests(report) || p.IsInMaintenance() || !hasGuard(p, r) {
+	if !trial.IsOutageReported(report) || p.IsInMaintenance() || !hasGuard(p, r) {
 		return false
 	}
 

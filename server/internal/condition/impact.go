@@ -54,6 +54,12 @@ func (m *impact) lead(c *pb.Condition) {
 	c.Detail = ""
 }
 
+// hasOwnProblem reports whether another problem says what the clients of a condition's pool get.
+func (m *impact) hasOwnProblem(c *pb.Condition) bool {
+	p := m.st.Pools.Get(api.ID(c.GetPool()))
+	return p != nil && m.outageOf(p) != nil
+}
+
 // outageOf returns why a pool does not serve as usual, or nil.
 func (m *impact) outageOf(p *inventory.Pool) *inventory.Condition {
 	if c := OfTraffic(m.st, p, m.now); c != nil && c.Type != inventory.EventPoolDegraded {
