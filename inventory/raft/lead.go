@@ -26,25 +26,34 @@ type proof struct {
 	timer *time.Timer
 }
 
-// extend makes the proof hold until a time, within the context of a term. isNew says that
-// it did not hold any more.
-func (p *proof) extend(term context.Context, until time.Time) (isNew bool) {
-	left := time.Until(until)
+// extend makes the proof hold for as long as provedUntil says, within the context of a term. isNew says that it did not hold any more.
+func (p *proof) extend(term context.Context, provedUntil func() time.Time) (isNew bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	left := time.Until(provedUntil())
 	if left <= 0 {
 		return false
 	}
+	if p.ctx != nil && p.ctx.Err() == nil {
+		p.timer.Reset(left)
+		return false
+	}
+
+	p.ctx, p.end = context.WithCancelCause(term)
+	p.timer = time.AfterFunc(left, func() { p.expire(provedUntil) })
+	return true
+}
+
+// expire ends the proof, unless this member was only too slow to extend it. A sole voter is its own quorum, so its proof lasts until a
+// second voter is added.
+func (p *proof) expire(provedUntil func() time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.ctx != nil {
-		if p.ctx.Err() == nil && p.timer.Reset(left) {
-			return false
-		}
-		p.timer.Stop()
-		p.end(errUnproved)
+	if left := time.Until(provedUntil()); left > 0 && p.ctx.Err() == nil {
+		p.timer.Reset(left)
+		return
 	}
-	ctx, end := context.WithCancelCause(term)
-	p.ctx, p.end, p.timer = ctx, end, time.AfterFunc(left, func() { end(errUnproved) })
-	return true
+	p.end(errUnproved)
 }
 
 // holds returns a context that ends with the proof, or nil if there is none.
@@ -59,9 +68,13 @@ func (p *proof) holds() context.Context {
 
 // prove extends the proof with each answer to the library's heartbeats.
 func (t *term) prove() {
+	provedUntil := func() time.Time {
+		since, _ := t.replica.transport.FollowedSince(t.number)
+		return since.Add(actFor)
+	}
 	for {
-		since, changed := t.replica.transport.FollowedSince(t.number)
-		if t.proof.extend(t.ctx, since.Add(actFor)) {
+		_, changed := t.replica.transport.FollowedSince(t.number)
+		if t.proof.extend(t.ctx, provedUntil) {
 			t.replica.node.changed.notify()
 		}
 		select {
