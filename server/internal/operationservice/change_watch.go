@@ -128,7 +128,7 @@ func mayWatch(ctx context.Context, o *inventory.Operation) bool {
 func (w *changeWatch) message(a advance) (m *pb.Operation, err error) {
 	isLast := true
 	switch succeeded := a.succeeded(); {
-	case w.step > len(a.steps):
+	case w.step > max(1, len(a.steps)): // the first step is how a client learns that there are none
 		return nil, changeNotFound(fmt.Sprintf("%s.%d", w.id, w.step))
 	case w.step > 0 && w.step <= succeeded:
 		m = resultOf(a.steps[w.step-1])
