@@ -55,9 +55,6 @@ Stopping the agent does not stop HAProxy.`,
 				c.run(cmd.Context())
 				return cli.ShowCheck(cmd, c.Check)
 			}
-			if os.Getenv("GOGC") == "" && os.Getenv("GOMEMLIMIT") == "" {
-				go tuneCollector(cmd.Context())
-			}
 			if os.Getenv("GOMAXPROCS") == "" {
 				limitCores()
 			}
