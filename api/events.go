@@ -23,6 +23,9 @@ func EventToProto(e inventory.Event) *pb.Event {
 	}
 }
 
+// MaxEventPage is the largest page of ListEvents. Each page lists the store's events again, so whoever reads all should ask for this size.
+const MaxEventPage = 10_000
+
 // EventsToProto are events in the same order.
 func EventsToProto(events []inventory.Event) []*pb.Event {
 	return lists.Map(events, EventToProto)

@@ -3,6 +3,7 @@ package inventory
 import (
 	"cmp"
 	"context"
+	"iter"
 	"slices"
 	"strings"
 )
@@ -13,13 +14,18 @@ func RecordedEvents(ctx context.Context, store Store, keys Keys) ([]Event, Revis
 	if err != nil {
 		return nil, 0, err
 	}
-	events := make([]Event, 0, len(l.KVs))
-	for _, kv := range l.KVs {
-		if e, err := Decode[Event](keys, kv); err == nil { // the mirror reports one that cannot be read
-			events = append(events, *e)
+	return slices.Collect(DecodeEvents(keys, l.KVs)), l.Revision, nil
+}
+
+// DecodeEvents decodes stored events as they are needed, and skips those that it cannot read. The mirror reports those.
+func DecodeEvents(keys Keys, stored []KV) iter.Seq[Event] {
+	return func(yield func(Event) bool) {
+		for _, kv := range stored {
+			if e, err := Decode[Event](keys, kv); err == nil && !yield(*e) {
+				return
+			}
 		}
 	}
-	return events, l.Revision, nil
 }
 
 // EventsAfter are those of RecordedEvents that were recorded after the one with an id; if that has expired, those with greater ids. They

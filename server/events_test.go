@@ -190,3 +190,36 @@ func TestNotFoundNamesTheResource(t *testing.T) {
 		}
 	}
 }
+
+func TestEventPages(t *testing.T) {
+	c := newCluster(t, 1)
+	c.record(0, 700)
+	list := func(req *pb.ListEventsRequest) (all []string, pages int) {
+		for hasMore := true; hasMore; pages++ {
+			page := must(c.nodes[0].cluster.ListEvents(t.Context(), req))
+			all = append(all, ids(page.GetEvents())...)
+			req.PageToken = page.GetNextPageToken()
+			hasMore = req.PageToken != ""
+		}
+		return all, pages
+	}
+	want, pages := list(&pb.ListEventsRequest{Filter: &pb.EventFilter{}, PageSize: api.MaxEventPage})
+	if len(want) != 700 || pages != 1 {
+		t.Fatalf("got %d events in %d pages, want 700 in one", len(want), pages)
+	}
+
+	for name, x := range map[string]struct {
+		filter *pb.EventFilter
+		want   []string
+	}{"search": {&pb.EventFilter{}, want}, "recent": {nil, want[500:]}} {
+		oldest, _ := list(&pb.ListEventsRequest{Filter: x.filter, PageSize: 70})
+		newest, _ := list(&pb.ListEventsRequest{Filter: x.filter, PageSize: 70, NewestFirst: true})
+		slices.Reverse(newest)
+		if !slices.Equal(oldest, x.want) {
+			t.Errorf("%s, oldest first: got %v, want %v", name, oldest, x.want)
+		}
+		if !slices.Equal(newest, x.want) {
+			t.Errorf("%s, newest first and then reversed: got %v, want %v", name, newest, x.want)
+		}
+	}
+}

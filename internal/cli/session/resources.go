@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/doproxy/doproxy/api"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -52,6 +53,7 @@ func (s *Session) listDropletsOnce(parent string) (all *doproxyv1.ListDropletsRe
 
 // Events returns the events of all pages.
 func (s *Session) Events(req *doproxyv1.ListEventsRequest, options ...grpc.CallOption) ([]*doproxyv1.Event, error) {
+	req.PageSize = api.MaxEventPage
 	return AllPages(s, s.ListEvents, req, &req.PageToken, (*doproxyv1.ListEventsResponse).GetEvents, options...)
 }
 

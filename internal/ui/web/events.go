@@ -29,7 +29,7 @@ type eventsView struct {
 	cluster
 	Filter    url.Values
 	Events    view.Table
-	Matches   int
+	HasOlder  bool // more events match than the table has
 	IsPartial bool // the store is unavailable, so only recent events were searched
 }
 
@@ -43,18 +43,37 @@ func (p *Page) events(r *http.Request, conn grpc.ClientConnInterface) (any, erro
 	events := c.Status.GetEvents()
 	if len(v.Filter) > 0 {
 		v.Head.IsCostly = true
-		if events, v.IsPartial, err = c.searchEvents(r.Context(), conn, v.Filter); err != nil {
+		if events, v.IsPartial, err = c.searchEvents(r.Context(), conn, v.Filter, maxEvents+1); err != nil {
 			return nil, err
 		}
 	}
-	v.Matches, v.Events = len(events), eventTable(events[max(0, len(events)-maxEvents):])
+	v.HasOlder = len(events) > maxEvents
+	v.Events = eventTable(events[max(0, len(events)-maxEvents):])
 	return v, nil
 }
 
-// searchEvents returns the stored events that match a query, oldest first. Without the store, it searches those in the status.
-func (c cluster) searchEvents(ctx context.Context, conn grpc.ClientConnInterface, query url.Values) (
+// searchEvents returns the last n stored events that match a query, oldest first. Without the store, it searches those in the status.
+func (c cluster) searchEvents(ctx context.Context, conn grpc.ClientConnInterface, query url.Values, n int) (
 	events []*pb.Event, isPartial bool, err error,
 ) {
+	q := parseEventQuery(query)
+	if c.Status.GetStoreError() == "" {
+		events, err = q.newest(ctx, conn, n)
+		if code := status.Code(err); code == codes.OK || code == codes.InvalidArgument || code == codes.PermissionDenied {
+			return events, false, err
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(c.Status.GetEvents()), func(e *pb.Event) bool { return !q.matches(e) }), true, nil
+}
+
+// eventQuery is a search. The server applies only its filter.
+type eventQuery struct {
+	filter      *pb.EventFilter
+	actor, text string // in lower case
+}
+
+func parseEventQuery(query url.Values) eventQuery {
+	folded := func(key string) string { return strings.ToLower(strings.TrimSpace(query.Get(key))) }
 	filter := &pb.EventFilter{Types: strings.Fields(strings.ReplaceAll(query.Get("type"), ",", " "))}
 	if pool := query.Get("pool"); pool != "" {
 		filter.Pool = api.PoolName(pool)
@@ -62,37 +81,37 @@ func (c cluster) searchEvents(ctx context.Context, conn grpc.ClientConnInterface
 	if node := query.Get("node"); node != "" {
 		filter.Node = api.NodeName(node)
 	}
-	if c.Status.GetStoreError() == "" {
-		if events, err = listEvents(ctx, conn, filter); status.Code(err) == codes.InvalidArgument || status.Code(err) == codes.PermissionDenied {
-			return nil, false, err
-		}
-	}
-	if isPartial = c.Status.GetStoreError() != "" || err != nil; isPartial {
-		events = slices.Clone(c.Status.GetEvents())
-	}
-	contains := func(text, key string) bool {
-		return strings.Contains(strings.ToLower(text), strings.ToLower(strings.TrimSpace(query.Get(key))))
-	}
-	return slices.DeleteFunc(events, func(e *pb.Event) bool {
-		return filter.Pool != "" && e.GetPool() != filter.Pool || filter.Node != "" && e.GetNode() != filter.Node ||
-			!inventory.EventType(e.GetType()).IsAmong(filter.Types) || !contains(view.EventActor(e), "by") || !contains(view.EventLine(e), "q")
-	}), isPartial, nil
+	return eventQuery{filter: filter, actor: folded("by"), text: folded("q")}
 }
 
-// listEvents reads every page, because the newest events come last.
-func listEvents(ctx context.Context, conn grpc.ClientConnInterface, filter *pb.EventFilter) (all []*pb.Event, err error) {
+func (q eventQuery) matches(e *pb.Event) bool {
+	switch {
+	case q.filter.Pool != "" && e.GetPool() != q.filter.Pool, q.filter.Node != "" && e.GetNode() != q.filter.Node:
+		return false
+	case !inventory.EventType(e.GetType()).IsAmong(q.filter.Types), !strings.Contains(strings.ToLower(view.EventActor(e)), q.actor):
+		return false
+	}
+	return q.text == "" || strings.Contains(strings.ToLower(view.EventLine(e)), q.text)
+}
+
+// newest returns the last n events that match, oldest first.
+func (q eventQuery) newest(ctx context.Context, conn grpc.ClientConnInterface, n int) (found []*pb.Event, err error) {
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
-	for token := ""; ; {
-		page, err := pb.NewClusterServiceClient(conn).ListEvents(ctx, &pb.ListEventsRequest{Filter: filter, PageToken: token})
+	req := &pb.ListEventsRequest{Filter: q.filter, NewestFirst: true, PageSize: int32(n)}
+	for hasMore := true; hasMore && len(found) < n; {
+		page, err := pb.NewClusterServiceClient(conn).ListEvents(ctx, req)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, page.GetEvents()...)
-		if token = page.GetNextPageToken(); token == "" {
-			return all, nil
-		}
+		found = append(found, slices.DeleteFunc(page.GetEvents(), func(e *pb.Event) bool { return !q.matches(e) })...)
+		req.PageToken = page.GetNextPageToken()
+		req.PageSize = api.MaxEventPage // matches are rare
+		hasMore = req.PageToken != ""
 	}
+	found = found[:min(n, len(found))]
+	slices.Reverse(found)
+	return found, nil
 }
 
 // poolEvents returns a pool's latest events. It reads the store only if the status has too few.
@@ -102,7 +121,7 @@ func (c cluster) poolEvents(ctx context.Context, conn grpc.ClientConnInterface, 
 	if len(recent) >= enough {
 		return latest(recent), nil
 	}
-	events, _, err := c.searchEvents(ctx, conn, url.Values{"pool": {view.ID(pool)}})
+	events, _, err := c.searchEvents(ctx, conn, url.Values{"pool": {view.ID(pool)}}, maxEvents)
 	return latest(events), err
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/model/condition"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -45,7 +46,8 @@ func (c cluster) openIncidents(ctx context.Context, conn grpc.ClientConnInterfac
 		return nil
 	}
 	types := []string{string(condition.IncidentStarted), string(condition.IncidentResolved)}
-	events, _ := listEvents(ctx, conn, &pb.EventFilter{Types: types}) // the cards have other sources of their age
+	query := eventQuery{filter: &pb.EventFilter{Types: types}}
+	events, _ := query.newest(ctx, conn, api.MaxEventPage) // the cards have other sources of their age
 
 	open := map[string]*pb.Event{}
 	for _, e := range events {

@@ -1496,12 +1496,14 @@ func (x *UnreadableRecord) GetError() string {
 
 type ListEventsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Page size. The default and maximum are 200.
+	// Page size. The default is 200, and the maximum is 10,000. A page also ends at 2 MiB.
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The next_page_token of the previous response.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	// Selects events. Defaults to no filter.
-	Filter        *EventFilter `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
+	Filter *EventFilter `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
+	// Begin with the newest event. Older versions ignore it.
+	NewestFirst   bool `protobuf:"varint,4,opt,name=newest_first,json=newestFirst,proto3" json:"newest_first,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1555,6 +1557,13 @@ func (x *ListEventsRequest) GetFilter() *EventFilter {
 		return x.Filter
 	}
 	return nil
+}
+
+func (x *ListEventsRequest) GetNewestFirst() bool {
+	if x != nil {
+		return x.NewestFirst
+	}
+	return false
 }
 
 // Selects the events that match every field that is set.
@@ -1642,7 +1651,7 @@ func (x *EventFilter) GetStartTime() *timestamppb.Timestamp {
 
 type ListEventsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Events, oldest first.
+	// Events, oldest first unless the request has newest_first.
 	Events []*Event `protobuf:"bytes,1,rep,name=events,proto3" json:"events,omitempty"`
 	// Empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
@@ -3926,12 +3935,13 @@ const file_doproxy_v1_cluster_service_proto_rawDesc = "" +
 	"_diagnosis\":\n" +
 	"\x10UnreadableRecord\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05error\x18\x02 \x01(\tR\x05error\"\x8f\x01\n" +
+	"\x05error\x18\x02 \x01(\tR\x05error\"\xb7\x01\n" +
 	"\x11ListEventsRequest\x12 \n" +
 	"\tpage_size\x18\x01 \x01(\x05B\x03\xe0A\x01R\bpageSize\x12\"\n" +
 	"\n" +
 	"page_token\x18\x02 \x01(\tB\x03\xe0A\x01R\tpageToken\x124\n" +
-	"\x06filter\x18\x03 \x01(\v2\x17.doproxy.v1.EventFilterB\x03\xe0A\x01R\x06filter\"\xef\x01\n" +
+	"\x06filter\x18\x03 \x01(\v2\x17.doproxy.v1.EventFilterB\x03\xe0A\x01R\x06filter\x12&\n" +
+	"\fnewest_first\x18\x04 \x01(\bB\x03\xe0A\x01R\vnewestFirst\"\xef\x01\n" +
 	"\vEventFilter\x12\x19\n" +
 	"\x05types\x18\x01 \x03(\tB\x03\xe0A\x01R\x05types\x12(\n" +
 	"\x04pool\x18\x02 \x01(\tB\x14\xe0A\x01\xfaA\x0e\n" +

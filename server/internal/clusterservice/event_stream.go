@@ -12,42 +12,10 @@ import (
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
-	"github.com/doproxy/doproxy/server/internal/paging"
 )
 
 // eventBatch limits the events in one stream message, to fit gRPC's size limit.
 const eventBatch = 500
-
-// listedEvents is how many recent events are returned by default.
-const listedEvents = 200
-
-// ListEvents implements pb.ClusterServiceServer. Pages start with the oldest event.
-func (s *Service) ListEvents(ctx context.Context, req *pb.ListEventsRequest) (*pb.ListEventsResponse, error) {
-	wanted, err := eventFilter(ctx, req.GetFilter())
-	if err != nil {
-		return nil, err
-	}
-	st, err := s.Store.State()
-	if err != nil {
-		return nil, err
-	}
-	events := withoutAudit(st.Events)
-	if identity := auth.FromContext(ctx); req.GetFilter() != nil || len(identity.Pools) > 0 {
-		if events, _, err = s.recordedEvents(ctx); err != nil {
-			return nil, err
-		}
-		events = slices.DeleteFunc(events, func(e inventory.Event) bool { return !wanted(e) })
-	}
-	if req.GetFilter() == nil {
-		events = events[max(0, len(events)-listedEvents):]
-	}
-	items, next, err := paging.Page(events, func(e inventory.Event) string { return e.ID }, api.EventToProto,
-		paging.Request{Listing: "events", Size: req.GetPageSize(), DefaultSize: listedEvents, MaxSize: listedEvents, Token: req.GetPageToken()})
-	if err != nil {
-		return nil, err
-	}
-	return &pb.ListEventsResponse{Events: items, NextPageToken: next}, nil
-}
 
 // WatchEvents implements pb.ClusterServiceServer.
 func (s *Service) WatchEvents(req *pb.WatchEventsRequest, stream grpc.ServerStreamingServer[pb.WatchEventsResponse]) error {
@@ -110,20 +78,6 @@ func (s *Service) recordedEvents(ctx context.Context) (events []inventory.Event,
 // withoutAudit removes audit events, which are hidden by default.
 func withoutAudit(events []inventory.Event) []inventory.Event {
 	return slices.DeleteFunc(slices.Clone(events), func(e inventory.Event) bool { return e.Type.IsAudit() })
-}
-
-// lastEvents returns up to n recent events of own, the caller's view of the state, oldest first. If other pools' events may have
-// displaced some from the mirror, it tries the store.
-func (s *Service) lastEvents(ctx context.Context, own *inventory.State, n int) []inventory.Event {
-	events := withoutAudit(own.Events)
-	if identity := auth.FromContext(ctx); len(identity.Pools) > 0 && len(events) < n && own.Err == nil {
-		ctx, cancel := context.WithTimeout(ctx, time.Second)
-		defer cancel()
-		if all, _, err := s.recordedEvents(ctx); err == nil {
-			events = slices.DeleteFunc(all, func(e inventory.Event) bool { return e.Type.IsAudit() || !slices.Contains(identity.Pools, e.Pool) })
-		}
-	}
-	return events[max(0, len(events)-n):]
 }
 
 // eventFilter parses a filter. A nil filter matches all that the caller may see, except audit events, which must be requested by type.
