@@ -68,7 +68,18 @@ func HasSecretHash(meta *inventory.Meta, data, hash string) bool {
 // PoolSummary is a pool with hashes in place of its user data and other secrets, so that it can be written back unchanged.
 // etag is what PoolETag returns for the pool.
 func PoolSummary(meta *inventory.Meta, p *inventory.Pool, droplets []*inventory.Droplet, etag string) *pb.Pool {
+	return WithPoolStatus(HashedPool(meta, p, etag), p, droplets)
+}
+
+// HashedPool is the part of PoolSummary that is costly to build. It does not depend on droplets, so it can be cached.
+func HashedPool(meta *inventory.Meta, p *inventory.Pool, etag string) *pb.Pool {
 	m := desiredToProto(withHashes(meta, p.PoolSpec), p.WithoutStop().Desired)
+	m.Etag = etag
+	return m
+}
+
+// WithPoolStatus adds the rest of PoolSummary to m, and returns it.
+func WithPoolStatus(m *pb.Pool, p *inventory.Pool, droplets []*inventory.Droplet) *pb.Pool {
 	m.VariantStatuses = variantStatuses(p, droplets)
 	var cost inventory.MicroDollars
 	for _, d := range droplets {
@@ -93,7 +104,6 @@ func PoolSummary(meta *inventory.Meta, p *inventory.Pool, droplets []*inventory.
 	}
 	m.CostHourlyMicros = int64(cost)
 	m.CreateTime = Timestamp(p.Created)
-	m.Etag = etag
 	m.CreateBackoff = backoffToProto(p)
 	m.Stopped = p.IsStopped()
 	m.Lock = LockToProto(p.Lock)

@@ -10,9 +10,12 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/netip"
+	"os"
 	"strings"
 	"testing"
 
+	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -147,4 +150,19 @@ func TestAccessClientIdentity(t *testing.T) {
 	seen := p.ok(pairRequest{path: "/either", lines: "X-SSL-Client-CN: other\r\nClient-Cert: x\r\n"}).seen
 	p.equal("what a trusted proxy may send", fmt.Sprint(seen["X-Ssl-Client-Cn"], seen["Client-Cert"]), "[] [x]")
 	p.send(pairRequest{lines: "X-SSL_Client-CN: other\r\n"}, http.StatusBadRequest)
+}
+
+// HAProxy tests the lines of an ACL one by one, so their number is the cost of a request.
+func TestAccessLongList(t *testing.T) {
+	t.Parallel()
+	p := newScene(t, "site").pools[0]
+	deny := lists.Map(randomNetworks(999), netip.Prefix.String)
+	p.Access = []inventory.AccessRule{{Deny: append(deny, "127.0.1.2")}}
+	p.run()
+	p.ok(pairRequest{})
+	p.send(pairRequest{from: "127.0.1.2"}, http.StatusForbidden)
+
+	if got := strings.Count(string(must(os.ReadFile(p.options.ConfigFile))), "_deny src "); got == 0 || got > 20 {
+		t.Errorf("got %d lines for 1,000 networks, want 1 to 20", got)
+	}
 }

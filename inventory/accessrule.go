@@ -3,10 +3,10 @@ package inventory
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 	"github.com/doproxy/doproxy/inventory/secret"
 )
 
@@ -86,11 +86,11 @@ func checkAccessSource(text string) string {
 const shaCryptSalt = `\$(rounds=([1-4]\d{3}|5000)\$)?[./A-Za-z0-9]{1,16}\$`
 
 var (
-	basicUserPattern  = regexp.MustCompile(`^[\w.@+-]{1,64}$`)
-	commonNamePattern = regexp.MustCompile(`^[ -~]{1,64}$`)
+	basicUserPattern  = lazyregexp.New(`^[\w.@+-]{1,64}$`)
+	commonNamePattern = lazyregexp.New(`^[ -~]{1,64}$`)
 	// HAProxy hashes the password of every request and blocks a thread meanwhile, so the cost is limited.
-	passwordHashPattern = regexp.MustCompile(`^\$2[aby]\$0[4-6]\$[./A-Za-z0-9]{53}$`)
-	shaCryptPattern     = regexp.MustCompile(`^\$(5` + shaCryptSalt + `[./A-Za-z0-9]{43}|6` + shaCryptSalt + `[./A-Za-z0-9]{86})$`)
+	passwordHashPattern = lazyregexp.New(`^\$2[aby]\$0[4-6]\$[./A-Za-z0-9]{53}$`)
+	shaCryptPattern     = lazyregexp.New(`^\$(5` + shaCryptSalt + `[./A-Za-z0-9]{43}|6` + shaCryptSalt + `[./A-Za-z0-9]{86})$`)
 )
 
 func checkBasicAuth(entry string) string {

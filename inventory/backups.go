@@ -4,10 +4,10 @@ import (
 	"crypto/ed25519"
 	"encoding/base64"
 	"net/url"
-	"regexp"
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 	"github.com/doproxy/doproxy/inventory/secret"
 )
 
@@ -26,7 +26,7 @@ type Backups struct {
 // IsEnabled reports whether the leader writes backups. b may be nil.
 func (b *Backups) IsEnabled() bool { return b != nil && !b.Disabled }
 
-var recipientPattern = regexp.MustCompile(`^age1[02-9ac-hj-np-z]{58}$`)
+var recipientPattern = lazyregexp.New(`^age1[02-9ac-hj-np-z]{58}$`)
 
 // Violations implements schema.Checker. They never contain a secret.
 func (b *Backups) Violations() []Violation {

@@ -3,10 +3,11 @@ package inventory
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 // Defaults of a template with a container. Its region defaults to that of the load balancers.
@@ -80,10 +81,10 @@ const (
 )
 
 var (
-	registryPattern = regexp.MustCompile(`^(?:` + registryForm + `)$`)
-	digestPattern   = regexp.MustCompile(`^` + digestForm + `$`)
-	envNamePattern  = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]{0,127}$`)
-	imagePattern    = regexp.MustCompile(`^(?:(` + registryForm + `)/)?(` + componentForm + `(?:/` + componentForm + `)*)` +
+	registryPattern = lazyregexp.New(`^(?:` + registryForm + `)$`)
+	digestPattern   = lazyregexp.New(`^` + digestForm + `$`)
+	envNamePattern  = lazyregexp.New(`^[A-Za-z_][A-Za-z0-9_]{0,127}$`)
+	imagePattern    = lazyregexp.New(`^(?:(` + registryForm + `)/)?(` + componentForm + `(?:/` + componentForm + `)*)` +
 		`(?::(\w[\w.-]{0,127}))?(?:@(` + digestForm + `))?$`)
 )
 

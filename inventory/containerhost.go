@@ -1,12 +1,12 @@
 package inventory
 
-import "regexp"
+import "github.com/doproxy/doproxy/internal/model/lazyregexp"
 
 // statusUnitPort is where container droplets serve their status.
 const statusUnitPort = 7439
 
 // unsupportedHost matches DigitalOcean's images that lack apt or podman 4. Other images, such as snapshots, may be based on anything.
-var unsupportedHost = regexp.MustCompile(`^(almalinux|centos|fedora|rockylinux|debian-1[01]|ubuntu-(18|20|22))-.*x64$`)
+var unsupportedHost = lazyregexp.New(`^(almalinux|centos|fedora|rockylinux|debian-1[01]|ubuntu-(18|20|22))-.*x64$`)
 
 // checkContainerHost rejects droplets that could not run a container, or on which nodes could not reach it.
 func (all *violations) checkContainerHost(s *PoolSpec) {

@@ -1,9 +1,10 @@
 package inventory
 
 import (
-	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 // WithRuntimeVersion returns a pool's next template with the Container.RuntimeVersion to store. An unchanged template keeps the stored
@@ -21,7 +22,7 @@ func (t Template) WithRuntimeVersion(p *Pool) Template {
 	return t
 }
 
-var memoryPattern = regexp.MustCompile(`^(\d{1,6}(?:\.\d+)?)([mg])i?b?$`)
+var memoryPattern = lazyregexp.New(`^(\d{1,6}(?:\.\d+)?)([mg])i?b?$`)
 
 // MemoryMiB returns the memory limit. It is zero for the default, and negative for none.
 func (c *Container) MemoryMiB() int { return parseMemory(c.Memory) }
@@ -46,7 +47,7 @@ func checkMemory(s string) string {
 	return unless(size < 0 || size >= 16, "must be a size of at least 16m, such as 512m or 1.5g, or none")
 }
 
-var signalPattern = regexp.MustCompile(`^(?:SIG)?(?:HUP|INT|QUIT|ABRT|KILL|USR[12]|ALRM|TERM|CONT|TSTP|URG|WINCH|PWR|RTMIN(?:\+[12]?\d)?)$`)
+var signalPattern = lazyregexp.New(`^(?:SIG)?(?:HUP|INT|QUIT|ABRT|KILL|USR[12]|ALRM|TERM|CONT|TSTP|URG|WINCH|PWR|RTMIN(?:\+[12]?\d)?)$`)
 
 func checkSignal(s string) string {
 	return unless(signalPattern.MatchString(s), "must be the name of a signal, such as SIGTERM, SIGINT or SIGQUIT")

@@ -1,12 +1,13 @@
 package inventory
 
 import (
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
-var headerPattern = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_-]{0,63}$`)
+var headerPattern = lazyregexp.New(`^[a-zA-Z0-9][a-zA-Z0-9_-]{0,63}$`)
 
 // isHeaderValue says whether HAProxy sends a text as it is.
 func isHeaderValue(text string) bool {

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"net/url"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 	"github.com/doproxy/doproxy/inventory/schema"
 )
 
@@ -48,7 +48,7 @@ func matchesHost(pattern, host string) bool {
 
 const locationFix = "must be a URL or a path, such as https://example.com/new or /new, of at most 1000 ASCII characters without spaces"
 
-var locationPattern = regexp.MustCompile(`^[!-\[\]-~]{1,1000}$`)
+var locationPattern = lazyregexp.New(`^[!-\[\]-~]{1,1000}$`)
 
 func checkLocation(text string) string {
 	u, err := url.Parse(text)

@@ -3,9 +3,10 @@ package inventory
 import (
 	"cmp"
 	"net/netip"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 // The keys of records below the cluster's prefix; those of kinds with many records are
@@ -156,8 +157,8 @@ func (k Keys) AuditHead(node string) string { return k.prefix + auditFolder + no
 func (k Keys) Token(name string) string { return k.prefix + tokenFolder + name }
 
 var (
-	namePattern     = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,38}[a-z0-9])?$`)
-	hostnamePattern = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9-]*[a-zA-Z0-9])?(\.[a-zA-Z0-9]([a-zA-Z0-9-]*[a-zA-Z0-9])?)*$`)
+	namePattern     = lazyregexp.New(`^[a-z0-9]([a-z0-9-]{0,38}[a-z0-9])?$`)
+	hostnamePattern = lazyregexp.New(`^[a-zA-Z0-9]([a-zA-Z0-9-]*[a-zA-Z0-9])?(\.[a-zA-Z0-9]([a-zA-Z0-9-]*[a-zA-Z0-9])?)*$`)
 )
 
 // ValueError says what is wrong with a value.

@@ -2,10 +2,10 @@ package inventory
 
 import (
 	"iter"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/inventory/secret"
 )
@@ -20,9 +20,9 @@ type RequestMatch struct {
 }
 
 var (
-	methodPattern    = regexp.MustCompile(`^[A-Z][A-Z_-]{0,31}$`)
-	parameterPattern = regexp.MustCompile(`^[\w.~:\[\]-]{1,64}=\P{Cc}{0,256}$`)
-	matcherPattern   = regexp.MustCompile(`^((exact|method|header|contains|query) [\w.~:\[\]-]* \P{Cc}*\n)*$`)
+	methodPattern    = lazyregexp.New(`^[A-Z][A-Z_-]{0,31}$`)
+	parameterPattern = lazyregexp.New(`^[\w.~:\[\]-]{1,64}=\P{Cc}{0,256}$`)
+	matcherPattern   = lazyregexp.New(`^((exact|method|header|contains|query) [\w.~:\[\]-]* \P{Cc}*\n)*$`)
 )
 
 func checkMatchedHeader(entry string) string {

@@ -6,10 +6,10 @@ import (
 	"maps"
 	"net/netip"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/inventory/secret"
 )
@@ -105,8 +105,8 @@ const (
 )
 
 var (
-	webhookHeader  = regexp.MustCompile(`^[\w-]{1,100}\n[ -~]+$`)
-	reservedHeader = regexp.MustCompile(`(?i)^(host|connection|user-agent|transfer-encoding|content-.*|webhook-.*)$`)
+	webhookHeader  = lazyregexp.New(`^[\w-]{1,100}\n[ -~]+$`)
+	reservedHeader = lazyregexp.New(`(?i)^(host|connection|user-agent|transfer-encoding|content-.*|webhook-.*)$`)
 )
 
 // SigningKey returns the key of the signatures; nil without a secret.
@@ -205,7 +205,7 @@ func (s Settings) WithSecrets(replace func(field, text string) string) Settings 
 }
 
 // urlTarget splits a URL after the character that ends its host. The rest is its path, query and fragment.
-var urlTarget = regexp.MustCompile(`(?s)^((?:[^/?#]*//)?[^/?#]*[/?#])(.+)$`)
+var urlTarget = lazyregexp.New(`(?s)^((?:[^/?#]*//)?[^/?#]*[/?#])(.+)$`)
 
 // replaceURLSecrets replaces the password of a webhook's URL, and everything after its host: many receivers authenticate by that alone.
 func replaceURLSecrets(text string, replace func(secret string) string) string {

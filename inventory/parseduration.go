@@ -3,13 +3,14 @@ package inventory
 import (
 	"fmt"
 	"math"
-	"regexp"
 	"strings"
 	"time"
+
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 // durationPart is one number with its unit, and blanks before and between them.
-var durationPart = regexp.MustCompile(`^\s*([0-9]+(?:\.[0-9]+)?)\s*([a-z]+)`)
+var durationPart = lazyregexp.New(`^\s*([0-9]+(?:\.[0-9]+)?)\s*([a-z]+)`)
 
 // durationUnits are those that people write and time.ParseDuration does not know: what it calls each, and how many of these it is.
 var durationUnits = map[string]struct {

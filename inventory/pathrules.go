@@ -5,9 +5,10 @@ import (
 	"fmt"
 	"net/http"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 // Rule has options for some of a pool's requests. Every rule that matches applies, and a later one overrides an earlier one.
@@ -123,8 +124,8 @@ func (c *CORS) Violations() []Violation {
 }
 
 var (
-	originPattern      = regexp.MustCompile(`^(\*|[a-z][a-z0-9+.-]{0,30}://((\*\.)?[a-z0-9]([a-z0-9.-]{0,250}[a-z0-9])?)(:[0-9]{1,5})?)$`)
-	contentTypePattern = regexp.MustCompile(`^[\w.+-]{1,64}/[\w.+-]{1,64}(; ?[\w-]{1,32}=[\w.-]{1,64}){0,2}$`)
+	originPattern      = lazyregexp.New(`^(\*|[a-z][a-z0-9+.-]{0,30}://((\*\.)?[a-z0-9]([a-z0-9.-]{0,250}[a-z0-9])?)(:[0-9]{1,5})?)$`)
+	contentTypePattern = lazyregexp.New(`^[\w.+-]{1,64}/[\w.+-]{1,64}(; ?[\w-]{1,32}=[\w.-]{1,64}){0,2}$`)
 )
 
 // HeaderSources are the values of Backend.RequestHeadersFrom.

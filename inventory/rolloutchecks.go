@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode"
 
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 	"github.com/doproxy/doproxy/inventory/schema"
 )
 
@@ -88,7 +88,7 @@ func (p *Pool) ChecksSetSince(before *Pool, pending []string) (paths []string) {
 
 var defaultErrorRate = schema.Declared[RolloutPolicy, string]("max_error_rate", "none")
 
-var errorRatePattern = regexp.MustCompile(`^[1-9][0-9]?(\.[0-9]{1,2})?%$`)
+var errorRatePattern = lazyregexp.New(`^[1-9][0-9]?(\.[0-9]{1,2})?%$`)
 
 // MaxErrorRate returns the share of requests that a change to the pool may fail, from 0 to 1. A TCP pool counts connections.
 func (p *Pool) MaxErrorRate() float64 {

@@ -5,10 +5,10 @@ import (
 	"net/mail"
 	"net/netip"
 	"net/url"
-	"regexp"
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 	"github.com/doproxy/doproxy/inventory/schema"
 )
 
@@ -115,14 +115,14 @@ const (
 )
 
 var (
-	slugPattern      = regexp.MustCompile(`^[a-z0-9]([a-z0-9._-]{0,98}[a-z0-9])?$`)
-	sshKeyPattern    = regexp.MustCompile(`^([1-9][0-9]{0,18}|([0-9a-fA-F]{2}:){15}[0-9a-fA-F]{2})$`)
-	uuidPattern      = regexp.MustCompile(`^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$`)
-	statusPattern    = regexp.MustCompile(`^[1-5][0-9]{2}(-[1-5][0-9]{2})?(,[1-5][0-9]{2}(-[1-5][0-9]{2})?){0,15}$`)
-	eventTypePattern = regexp.MustCompile(`^[a-z_]+(\.[a-z_]+)?$`)
-	projectPattern   = regexp.MustCompile(`^\P{Cc}{1,175}$`)
-	cookiePattern    = regexp.MustCompile(`^[a-zA-Z0-9_-]{1,64}$`)
-	tagPattern       = regexp.MustCompile(`^[a-zA-Z0-9:_-]{1,255}$`) // DigitalOcean API v2, tags
+	slugPattern      = lazyregexp.New(`^[a-z0-9]([a-z0-9._-]{0,98}[a-z0-9])?$`)
+	sshKeyPattern    = lazyregexp.New(`^([1-9][0-9]{0,18}|([0-9a-fA-F]{2}:){15}[0-9a-fA-F]{2})$`)
+	uuidPattern      = lazyregexp.New(`^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$`)
+	statusPattern    = lazyregexp.New(`^[1-5][0-9]{2}(-[1-5][0-9]{2})?(,[1-5][0-9]{2}(-[1-5][0-9]{2})?){0,15}$`)
+	eventTypePattern = lazyregexp.New(`^[a-z_]+(\.[a-z_]+)?$`)
+	projectPattern   = lazyregexp.New(`^\P{Cc}{1,175}$`)
+	cookiePattern    = lazyregexp.New(`^[a-zA-Z0-9_-]{1,64}$`)
+	tagPattern       = lazyregexp.New(`^[a-zA-Z0-9:_-]{1,255}$`) // DigitalOcean API v2, tags
 )
 
 // unless returns what is wrong if ok is false.
@@ -133,7 +133,7 @@ func unless(ok bool, fix string) string {
 	return fix
 }
 
-func matches(pattern *regexp.Regexp, fix string) schema.Check {
+func matches(pattern *lazyregexp.Regexp, fix string) schema.Check {
 	return func(s string) string { return unless(pattern.MatchString(s), fix) }
 }
 

@@ -3,11 +3,11 @@ package inventory
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 	"github.com/doproxy/doproxy/internal/model/lists"
 )
 
@@ -22,8 +22,8 @@ type SplitTarget struct {
 }
 
 var (
-	previewHeader = regexp.MustCompile(`^(\w[\w-]{0,63}: ?\w[\w.-]{0,127})?$`)
-	previewCookie = regexp.MustCompile(`^(\w[\w-]{0,63}=\w[\w.-]{0,127})?$`)
+	previewHeader = lazyregexp.New(`^(\w[\w-]{0,63}: ?\w[\w.-]{0,127})?$`)
+	previewCookie = lazyregexp.New(`^(\w[\w-]{0,63}=\w[\w.-]{0,127})?$`)
 )
 
 // Violations implements schema.Checker.

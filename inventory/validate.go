@@ -4,17 +4,18 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"regexp"
+
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 var (
 	// HAProxy takes a pattern that begins with a hyphen for a flag.
-	hostPattern = regexp.MustCompile(`^(\*\.)?[a-zA-Z0-9_]([a-zA-Z0-9_-]*[a-zA-Z0-9_])?(\.[a-zA-Z0-9_]([a-zA-Z0-9_-]*[a-zA-Z0-9_])?)*$`)
+	hostPattern = lazyregexp.New(`^(\*\.)?[a-zA-Z0-9_]([a-zA-Z0-9_-]*[a-zA-Z0-9_])?(\.[a-zA-Z0-9_]([a-zA-Z0-9_-]*[a-zA-Z0-9_])?)*$`)
 	// What HAProxy's parser takes as one plain word in which nothing is expanded.
-	pathPattern      = regexp.MustCompile(`^/[\pL\pM\pN/._~!&()*+,;=:@-]{0,511}$`)
-	pathQueryPattern = regexp.MustCompile(`^/[a-zA-Z0-9/._~!&()*+,;=:@?-]{0,511}$`)
-	variablePattern  = regexp.MustCompile(`^[a-z][a-z0-9_]{0,62}$`)
-	valuePattern     = regexp.MustCompile(`^[a-zA-Z0-9._+@/:,=*?&~!^|-]{0,256}$`)
+	pathPattern      = lazyregexp.New(`^/[\pL\pM\pN/._~!&()*+,;=:@-]{0,511}$`)
+	pathQueryPattern = lazyregexp.New(`^/[a-zA-Z0-9/._~!&()*+,;=:@?-]{0,511}$`)
+	variablePattern  = lazyregexp.New(`^[a-z][a-z0-9_]{0,62}$`)
+	valuePattern     = lazyregexp.New(`^[a-zA-Z0-9._+@/:,=*?&~!^|-]{0,256}$`)
 )
 
 // CheckVariable says what is wrong with one of Backend.Variables. What a template

@@ -7,12 +7,12 @@ import (
 	"net/http"
 	"net/netip"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/doproxy/doproxy/internal/container/unit"
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 // ContainerBehaviour scripts the container of a droplet whose user data doproxy generated. The zero value starts after Options.AppDelay,
@@ -289,7 +289,7 @@ func (c *container) log(source unit.Source) *containerLog {
 }
 
 // colors matches terminal color codes, which a real status unit removes from logs.
-var colors = regexp.MustCompile(`\x1b\[[\d;]*m`)
+var colors = lazyregexp.New(`\x1b\[[\d;]*m`)
 
 func (l *containerLog) add(now time.Time, text string) {
 	for line := range strings.Lines(colors.ReplaceAllString(text, "")) {

@@ -2,9 +2,10 @@ package dosim
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 // dnsAPI serves domains and their records.
@@ -25,7 +26,7 @@ func (s dnsAPI) routes(api register) {
 
 const defaultTTL = 1800
 
-var domainName = regexp.MustCompile(`^([a-zA-Z0-9_]([a-zA-Z0-9_-]*[a-zA-Z0-9_])?\.)+[a-zA-Z][a-zA-Z0-9-]*$`)
+var domainName = lazyregexp.New(`^([a-zA-Z0-9_]([a-zA-Z0-9_-]*[a-zA-Z0-9_])?\.)+[a-zA-Z][a-zA-Z0-9-]*$`)
 
 // domain is a DNS zone. Nothing answers DNS for it.
 type domain struct {

@@ -3,11 +3,12 @@ package dosim
 import (
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 // maxNames is how many droplets one call creates.
@@ -17,8 +18,8 @@ const maxNames = 10
 const maxUserData = 64 << 10
 
 var (
-	hostname = regexp.MustCompile(`^[a-zA-Z0-9]?[a-z0-9A-Z.\-]*[a-z0-9A-Z]$`)
-	tagName  = regexp.MustCompile(`^[a-zA-Z0-9_\-:]{1,255}$`)
+	hostname = lazyregexp.New(`^[a-zA-Z0-9]?[a-z0-9A-Z.\-]*[a-z0-9A-Z]$`)
+	tagName  = lazyregexp.New(`^[a-zA-Z0-9_\-:]{1,255}$`)
 )
 
 // createDropletBody is the request; slugs and numbers may stand for an image

@@ -4,9 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
-	"regexp"
 	"slices"
 	"time"
+
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 // The actions of a firewall rule. Source: godo 1.236, firewalls.go.
@@ -15,7 +16,7 @@ const (
 	ruleDeny  = "deny"
 )
 
-var portRange = regexp.MustCompile(`^(all|[0-9]{1,5}(-[0-9]{1,5})?)$`)
+var portRange = lazyregexp.New(`^(all|[0-9]{1,5}(-[0-9]{1,5})?)$`)
 
 // firewallRule is an inbound or outbound rule, in the API's own form.
 type firewallRule struct {

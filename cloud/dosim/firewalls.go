@@ -2,9 +2,10 @@ package dosim
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"time"
+
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 // firewallAPI serves firewalls and their rules.
@@ -24,7 +25,7 @@ func (s firewallAPI) routes(api register) {
 	api("DELETE", "/v2/firewalls/{firewall_id}/rules", s.removeFirewallRules)
 }
 
-var firewallName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9.-]+$`)
+var firewallName = lazyregexp.New(`^[a-zA-Z0-9][a-zA-Z0-9.-]+$`)
 
 // firewall is a cloud firewall, in the API's own form. It filters only the traffic of machines.
 type firewall struct {

@@ -3,9 +3,10 @@ package dosim
 import (
 	"net/http"
 	"net/netip"
-	"regexp"
 	"slices"
 	"time"
+
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 // peeringAPI serves VPC peerings.
@@ -19,7 +20,7 @@ func (s peeringAPI) routes(api register) {
 	api("POST", "/v2/vpcs/{vpc_id}/peerings", withResource(s.vpc, s.createPeering))
 }
 
-var peeringName = regexp.MustCompile(`^[a-zA-Z0-9-]+$`)
+var peeringName = lazyregexp.New(`^[a-zA-Z0-9-]+$`)
 
 // peering routes private addresses between two VPCs, and no further.
 type peering struct {

@@ -3,10 +3,11 @@ package dosim
 import (
 	"fmt"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 // vpcAPI serves VPCs.
@@ -22,7 +23,7 @@ func (s vpcAPI) routes(api register) {
 	api("GET", "/v2/vpcs/{vpc_id}/members", withResource(s.vpc, s.listVPCMembers))
 }
 
-var vpcName = regexp.MustCompile(`^[a-zA-Z0-9\-.]+$`)
+var vpcName = lazyregexp.New(`^[a-zA-Z0-9\-.]+$`)
 
 // vpc is a private network.
 type vpc struct {

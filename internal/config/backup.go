@@ -4,12 +4,12 @@ import (
 	"net"
 	"net/netip"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 	"github.com/doproxy/doproxy/inventory/schema"
 )
 
@@ -23,7 +23,7 @@ type Backup struct {
 }
 
 // nodesLine matches what nodesComment writes.
-var nodesLine = regexp.MustCompile(`(?m)^# Load balancers: (.{1,1000})$`)
+var nodesLine = lazyregexp.New(`(?m)^# Load balancers: (.{1,1000})$`)
 
 func nodesComment(addresses []string) string {
 	if len(addresses) == 0 {
@@ -70,7 +70,12 @@ func FormatRecoveryData(data string) []byte {
 }
 
 // formerHead is how earlier versions said it, in a comment.
-var formerHead = regexp.MustCompile(`(?m)^# Backup of doproxy's pools and settings\.\n# cluster: (\S+)\n# uid: (\S+)\n# time: (\S+)$`)
+var formerHead = lazyregexp.New(`(?m)^# Backup of doproxy's pools and settings\.\n# cluster: (\S+)\n# uid: (\S+)\n# time: (\S+)$`)
+
+var backupStart = lazyregexp.New(`(?m)^(` + backupKey + `:|# Backup of doproxy)`)
+
+// hasBackupHead reports whether a file begins as a backup of any version does.
+func hasBackupHead(data []byte) bool { return backupStart.Match(data[:min(len(data), 4096)]) }
 
 // takeKey decodes a key that only backups have, and removes it from a document; nil if the document does not have it.
 func takeKey[T any](p *problems, body *yaml.Node, key string) *T {

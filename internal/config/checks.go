@@ -10,12 +10,12 @@ import (
 	"net/netip"
 	"path/filepath"
 	"reflect"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/haproxy"
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/schema"
 	"github.com/doproxy/doproxy/inventory/secret"
@@ -69,7 +69,7 @@ var checks = func() schema.Checks {
 }()
 
 // hostPattern matches names of hosts, also those with dots.
-var hostPattern = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9.-]{0,251}[A-Za-z0-9])?$`)
+var hostPattern = lazyregexp.New(`^[A-Za-z0-9]([A-Za-z0-9.-]{0,251}[A-Za-z0-9])?$`)
 
 func ownAddress(family string, isOf func(netip.Addr) bool) schema.Check {
 	return func(s string) string {
@@ -293,4 +293,4 @@ func (r *resolver) address(key, value, example string) (loopback, ok bool) {
 	return a.Unmap().IsLoopback(), true
 }
 
-var tokenPattern = regexp.MustCompile(`^[A-Za-z0-9._~+/=-]{8,512}$`) // RFC 6750, b64token
+var tokenPattern = lazyregexp.New(`^[A-Za-z0-9._~+/=-]{8,512}$`) // RFC 6750, b64token

@@ -22,6 +22,9 @@ import (
 const (
 	maxDepth = 40
 	maxNodes = 200_000
+	// maxValues holds whatever a file's size, and maxEntries for one list.
+	maxValues  = 1 << 20
+	maxEntries = 20_000
 )
 
 // decoder fills a struct from a YAML document. It goes on after an error, so
@@ -87,7 +90,10 @@ func isDuration(t reflect.Type) bool { return t.Kind() == reflect.Int64 && t.Nam
 
 // value decodes one node into v. A null leaves v as it is.
 func (d *decoder) value(path string, n *yaml.Node, v reflect.Value, f *schema.Field, depth int) {
-	most := maxNodes + len(d.data) // without aliases, a value takes a byte at least
+	if d.isFull() {
+		return
+	}
+	most := min(maxNodes+len(d.data), maxValues) // without aliases, a value takes a byte at least
 	if d.nodes++; d.nodes > most || depth > maxDepth {
 		if d.nodes <= most+1 || depth > maxDepth {
 			d.addAt(n.Line, path, "is too large: shorten it")
@@ -179,6 +185,9 @@ func (d *decoder) mapping(path string, n *yaml.Node, v reflect.Value, depth int)
 	seen := make(map[string]int)
 	_, keys := keysIn(v.Type())
 	pairs(n, func(k, value *yaml.Node) {
+		if d.isFull() {
+			return
+		}
 		if isMerge(k) {
 			d.reportMerge(path, value)
 			return
@@ -269,6 +278,12 @@ func (d *decoder) list(path string, n *yaml.Node, v reflect.Value, f *schema.Fie
 		return
 	case n.Kind == yaml.ScalarNode:
 		items = []*yaml.Node{n}
+	case v.Type().Elem() == poolType && len(items) > inventory.MaxPools:
+		d.addAt(n.Line, path, tooManyPools)
+		return
+	case len(items) > maxEntries:
+		d.addAt(n.Line, path, fmt.Sprintf("has %d entries, which no list may have: shorten it", len(items)))
+		return
 	}
 	out := reflect.New(v.Type()).Elem()
 	out.Set(reflect.MakeSlice(v.Type(), 0, len(items))) // entries must not move: d.texts points into them
@@ -288,6 +303,8 @@ func (d *decoder) list(path string, n *yaml.Node, v reflect.Value, f *schema.Fie
 	}
 	v.Set(out)
 }
+
+var tooManyPools = fmt.Sprintf("has more than %d pools, which is a cluster's limit: remove some", inventory.MaxPools)
 
 // got describes a node for an error.
 func got(n *yaml.Node, secret bool) string {

@@ -67,6 +67,9 @@ func parseWithSources(file string, data []byte, w world, sources Sources) (*Docu
 	names := make(map[string]int) // line of each pool's
 	said := make(map[string]int)  // line of each of settingsKeys
 	for _, body := range bodies {
+		if p.isFull() || len(out.Pools) > inventory.MaxPools {
+			break
+		}
 		// Each document has its own keys, all of them go into one list of errors.
 		p.lines, p.begin = map[string]int{"": body.Line}, len(p.errors)
 		p.meant = nil
@@ -90,6 +93,9 @@ func parseWithSources(file string, data []byte, w world, sources Sources) (*Docu
 		}
 		sources.addPools(p, names, pools, at)
 		out.Pools = append(out.Pools, pools...)
+	}
+	if len(out.Pools) > inventory.MaxPools {
+		p.addAt(0, "", tooManyPools)
 	}
 	if len(out.Pools) == 0 && out.Settings == nil && len(p.errors) == 0 {
 		p.addAt(0, "", "contains nothing to apply: add a pool (starting with name:), limits: or ingress:")

@@ -5,7 +5,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"regexp"
+
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 // haproxyDropIn is where an operator puts deploy/haproxy-override.conf, whose variable CONFIG is the file that HAProxy loads.
@@ -14,7 +15,7 @@ const haproxyDropIn = "/etc/systemd/system/haproxy.service.d/doproxy.conf"
 // haproxyDefaults is read by HAProxy's packaged unit: what it sets goes before the drop-in.
 const haproxyDefaults = "/etc/default/haproxy"
 
-var configVariable = regexp.MustCompile(`(?m)^(?:Environment=)?"?CONFIG=["']?(/[^"'\s]+)`)
+var configVariable = lazyregexp.New(`(?m)^(?:Environment=)?"?CONFIG=["']?(/[^"'\s]+)`)
 
 // DropInFile returns the file that haproxy.service loads by doproxy's drop-in; empty if that leaves it to the package, as
 // former ones do, and without a drop-in.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 	"github.com/doproxy/doproxy/inventory"
 	"github.com/doproxy/doproxy/inventory/schema"
 )
@@ -141,7 +141,7 @@ func (e *encoder) scalar(v reflect.Value, path string, depth int) string {
 }
 
 var (
-	plainText = regexp.MustCompile(`^[A-Za-z/][A-Za-z0-9_./-]*$`)
+	plainText = lazyregexp.New(`^[A-Za-z/][A-Za-z0-9_./-]*$`)
 	reserved  = []string{"null", "true", "false", "yes", "no", "on", "off", "y", "n"}
 )
 

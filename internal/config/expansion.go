@@ -1,17 +1,17 @@
 package config
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
 
 	"github.com/doproxy/doproxy/internal/config/envfile"
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 	"github.com/doproxy/doproxy/inventory/schema"
 )
 
-var variableReference = regexp.MustCompile(`\$\{[A-Za-z_]`)
+var variableReference = lazyregexp.New(`\$\{[A-Za-z_]`)
 
 // programTexts are the keys of scripts and pages, in which ${NAME} is the syntax of a shell or of JavaScript.
 var programTexts = []string{"user_data", "setup", "shutdown", "page", "error_page", "body"}

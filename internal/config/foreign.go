@@ -1,8 +1,9 @@
 package config
 
 import (
-	"regexp"
 	"slices"
+
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 // ForeignFormat is a kind of file of another tool, as messages name it.
@@ -18,11 +19,11 @@ const (
 )
 
 var (
-	topKey = regexp.MustCompile(`(?m)^\x{feff}?["']?(\w+)["']?[ \t]*:`)
+	topKey = lazyregexp.New(`(?m)^\x{feff}?["']?(\w+)["']?[ \t]*:`)
 	// componentList tells App Platform's list of services from Compose's mapping.
-	componentList = regexp.MustCompile(`(?m)^\x{feff}?(services|workers|static_sites):(\s|#.*\n)*[-\[]`)
-	flySetting    = regexp.MustCompile(`(?m)^\x{feff}?((app|primary_region)\s*=|\[(http_service|processes|\[services\])\])`)
-	processType   = regexp.MustCompile(`(?m)^\x{feff}?(web|worker|release):[ \t]*[\w./]`)
+	componentList = lazyregexp.New(`(?m)^\x{feff}?(services|workers|static_sites):(\s|#.*\n)*[-\[]`)
+	flySetting    = lazyregexp.New(`(?m)^\x{feff}?((app|primary_region)\s*=|\[(http_service|processes|\[services\])\])`)
+	processType   = lazyregexp.New(`(?m)^\x{feff}?(web|worker|release):[ \t]*[\w./]`)
 )
 
 // DetectForeignFormat returns the format of another tool's file, or "". It reads the text, because Kamal's ERB may not be valid YAML.

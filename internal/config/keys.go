@@ -2,9 +2,10 @@ package config
 
 import (
 	_ "embed"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 // keyTable has a line for each row of the configuration reference, with tabs between the cells. `make generate` writes both.
@@ -26,7 +27,7 @@ func KeyRows() (rows []KeyRow) {
 	return rows
 }
 
-var listIndex = regexp.MustCompile(`\[\d*\]`)
+var listIndex = lazyregexp.New(`\[\d*\]`)
 
 // FindKeyRows returns the rows of the keys and sections that have a name. The name may lack its leading sections and list indexes.
 func FindKeyRows(name string) []KeyRow {

@@ -3,7 +3,6 @@ package config
 import (
 	"cmp"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -11,6 +10,7 @@ import (
 
 	"github.com/doproxy/doproxy/api/suggest"
 	"github.com/doproxy/doproxy/internal/model/conflict"
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -226,7 +226,7 @@ func isWithin(path, section string) bool {
 	return ok && (section == "" || rest == "" || rest[0] == '.' || rest[0] == '[')
 }
 
-var poolIndex = regexp.MustCompile(`^pools\[\d+\]`)
+var poolIndex = lazyregexp.New(`^pools\[\d+\]`)
 
 // isMeant reports whether a misspelled or misplaced key was meant to be at a path, or below it.
 func (p *problems) isMeant(path string) bool {
@@ -241,7 +241,7 @@ func (p *problems) mayBeMisplaced(key string) bool {
 	return !p.has(key) && slices.ContainsFunc(p.meant, func(meant string) bool { return isWithin(key, meant) || isWithin(inAnyPool, meant) })
 }
 
-var dropletImage = regexp.MustCompile(`^\d+$|^[a-z0-9-]+-x(64|32)(-[a-z0-9-]+)?$`)
+var dropletImage = lazyregexp.New(`^\d+$|^[a-z0-9-]+-x(64|32)(-[a-z0-9-]+)?$`)
 
 // isDropletImage reports whether a value looks like an operating system at DigitalOcean, and not like a container image.
 func isDropletImage(value string) bool { return dropletImage.MatchString(value) }

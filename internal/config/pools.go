@@ -3,12 +3,12 @@ package config
 import (
 	"errors"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/internal/config/envfile"
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -85,7 +85,7 @@ func (r *resolver) poolViolations(p *inventory.PoolSpec, at func(field string) s
 	return slices.DeleteFunc(found, func(v inventory.Violation) bool { return v.Field == image })
 }
 
-var ruleTimeout = regexp.MustCompile(`^(.*\brules\[\d+\])\.timeout$`)
+var ruleTimeout = lazyregexp.New(`^(.*\brules\[\d+\])\.timeout$`)
 
 // isAboutDroppedOption reports whether a violation says that a rule has no option, while the rule has one with an error of its own.
 func (r *resolver) isAboutDroppedOption(key string) bool {

@@ -3,11 +3,12 @@ package config
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 // Error is one thing that is wrong with a file. Its text names the file, the
@@ -82,7 +83,7 @@ func (p *problems) line(key string) int {
 // addf reports what is wrong with a value, unless it or what it is in was of
 // the wrong type, or is only missing because its key is misspelled or misplaced.
 func (p *problems) addf(key, format string, args ...any) {
-	if p.mayBeMisplaced(key) {
+	if p.isFull() || p.mayBeMisplaced(key) {
 		return
 	}
 	for _, e := range p.errors[p.begin:] {
@@ -115,7 +116,16 @@ func (p *problems) isTaken(names map[string]int, name, key string) bool {
 	return false
 }
 
+// maxErrors is how many errors of a file are reported. Parsing stops at the next.
+const maxErrors = 50
+
+// isFull reports whether the file has more errors than are reported.
+func (p *problems) isFull() bool { return len(p.errors) > maxErrors }
+
 func (p *problems) addAt(line int, key, message string) {
+	if p.isFull() {
+		return
+	}
 	p.errors = append(p.errors, &Error{File: p.file, Line: line, Key: key, Message: message})
 }
 
@@ -138,11 +148,14 @@ func (p *problems) err() error {
 	for i, e := range p.errors {
 		errs[i] = e
 	}
+	if p.isFull() {
+		errs[maxErrors] = &Error{File: p.file, Message: fmt.Sprintf("has more than %d errors: correct these to see the rest", maxErrors)}
+	}
 	return errors.Join(errs...)
 }
 
 // tokenLike finds DigitalOcean's tokens, wherever one was written by mistake.
-var tokenLike = regexp.MustCompile(`(?i)do[a-z]_v1_|[0-9a-f]{24}`)
+var tokenLike = lazyregexp.New(`(?i)do[a-z]_v1_|[0-9a-f]{24}`)
 
 const (
 	hidden   = "(hidden)"
@@ -164,7 +177,7 @@ func show(value string) string {
 	return strconv.Quote(value)
 }
 
-var plainKey = regexp.MustCompile(`^[A-Za-z0-9_-]{1,60}$`)
+var plainKey = lazyregexp.New(`^[A-Za-z0-9_-]{1,60}$`)
 
 // showKey is a key as it stands in the file, quoted only if it has to be.
 func showKey(key string) string {

@@ -274,7 +274,7 @@ func TestManyPools(t *testing.T) {
 	var want []Pool
 	var shared strings.Builder
 	shared.WriteString("pools:\n- &p {name: p, template: {region: nyc3, size: s-1vcpu-1gb, image: debian-12-x64}}\n")
-	for i := range 1000 {
+	for i := range inventory.MaxPools {
 		p := Pool{PoolSpec: inventory.PoolSpec{Name: fmt.Sprintf("p%d", i), HostnamePrefix: fmt.Sprintf("p%d", i), Max: 1,
 			Template: inventory.Template{Region: "nyc3", Size: "s-1vcpu-1gb", Image: "debian-12-x64"}}}
 		for j := range 100 {
@@ -282,7 +282,9 @@ func TestManyPools(t *testing.T) {
 			p.Template.Tags = append(p.Template.Tags, fmt.Sprint("t", j))
 		}
 		want = append(want, p)
-		fmt.Fprintf(&shared, "- {<<: *p, name: p%d}\n", i)
+		if i > 0 {
+			fmt.Fprintf(&shared, "- {<<: *p, name: p%d}\n", i)
+		}
 	}
 	data, err := FormatDocument(want, nil, "")
 	if err != nil {
@@ -291,7 +293,7 @@ func TestManyPools(t *testing.T) {
 	for _, c := range []struct {
 		name, text string
 		pools      int
-	}{{"a backup", string(data), 1000}, {"a shared template", shared.String(), 1001}} {
+	}{{"a backup", string(data), inventory.MaxPools}, {"a shared template", shared.String(), inventory.MaxPools}} {
 		if got, err := ParsePools("pools.yml", []byte(c.text)); err != nil || len(got) != c.pools {
 			t.Errorf("%s: %d pools, %.300v", c.name, len(got), err)
 		}

@@ -3,14 +3,15 @@ package config
 import (
 	"bytes"
 	"fmt"
-	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 // tightColon is a key whose value follows without a space, which YAML takes for one word.
-var tightColon = regexp.MustCompile(`^\s*(?:- +)?([A-Za-z_][A-Za-z0-9_]*):([^\s:/][^\s:]*)\s*$`)
+var tightColon = lazyregexp.New(`^\s*(?:- +)?([A-Za-z_][A-Za-z0-9_]*):([^\s:/][^\s:]*)\s*$`)
 
 // typingError finds what a person or a word processor has typed wrong in the line of an error or in one of the three before: YAML often
 // notices only later that something was missing. line is zero if there is nothing.

@@ -5,16 +5,33 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"strings"
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
-// MaxFile is the most bytes that a file may have: room for a backup of a
-// thousand pools, each with the largest user data that DigitalOcean takes.
-const MaxFile = 128 << 20
+const (
+	// MaxFile is the most bytes that a backup may have. Most of a large one is user data and certificates, which parse cheaply.
+	MaxFile = 128 << 20
+	// maxPoolFile is the limit of any other file. The parser needs up to 200 times a file's size.
+	maxPoolFile = 4 << 20
+)
+
+// sizeError returns why a file is too large, or "".
+func sizeError(data []byte) string {
+	switch {
+	case len(data) <= maxPoolFile:
+		return ""
+	case !hasBackupHead(data):
+		return fmt.Sprintf("is too large: the limit is %d MiB. Split the file, or move user data to a user_data_file", maxPoolFile>>20)
+	case len(data) > MaxFile:
+		return fmt.Sprintf("is too large: the limit is %d MiB for a backup", MaxFile>>20)
+	}
+	return ""
+}
 
 // documents splits a file into its YAML documents and leaves out the empty ones.
 // It reads the file to its end, and adds what is wrong with the syntax to p.
@@ -25,8 +42,8 @@ func documents(p *problems, data []byte) (docs []*yaml.Node) {
 			p.addAt(0, "", "is not valid YAML: check quotes, brackets and indentation")
 		}
 	}()
-	if len(data) > MaxFile {
-		p.addAt(0, "", fmt.Sprintf("is too large: the limit is %d MiB", MaxFile>>20))
+	if why := sizeError(data); why != "" {
+		p.addAt(0, "", why)
 		return nil
 	}
 	p.data = data
@@ -87,7 +104,7 @@ func notText(data []byte) (line int, why string) {
 	return 0, ""
 }
 
-var versionPattern = regexp.MustCompile(`^(\x{feff}?(?:[ \t]*(?:#[^\r\n]*)?[\r\n])*)%(YAML 1\.[0-9]+[ \t]*(?:#[^\r\n]*)?[\r\n])`)
+var versionPattern = lazyregexp.New(`^(\x{feff}?(?:[ \t]*(?:#[^\r\n]*)?[\r\n])*)%(YAML 1\.[0-9]+[ \t]*(?:#[^\r\n]*)?[\r\n])`)
 
 // withoutVersion makes a comment of the directive %YAML 1.x at the head of a
 // file: the library refuses all but 1.1, and reads what there is in 1.2 too.
@@ -116,7 +133,7 @@ func hideBreaks(data []byte) (hidden []byte, restore func(*yaml.Node)) {
 	return []byte(text), restore
 }
 
-var unknownAnchor = regexp.MustCompile(`^unknown anchor '(.*)' referenced$`)
+var unknownAnchor = lazyregexp.New(`^unknown anchor '(.*)' referenced$`)
 
 // syntaxFixes say in the operator's words what the library found.
 var syntaxFixes = map[string]string{

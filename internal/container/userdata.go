@@ -37,7 +37,11 @@ func UserData(st *inventory.State, p *inventory.Pool, d *inventory.Droplet, stor
 
 // SizeViolation returns a violation if a container with decrypted secrets does not fit into user data, and nil otherwise.
 func SizeViolation(plain *inventory.Container) *inventory.Violation {
-	size := configOf(plain).Size() + reserve
+	config := configOf(plain)
+	if config.MaxSize()+reserve <= maxUserData { // as for nearly every pool, and compression is slow
+		return nil
+	}
+	size := config.Size() + reserve
 	if size <= maxUserData {
 		return nil
 	}

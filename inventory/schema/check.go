@@ -103,7 +103,7 @@ func (w *walk) field(path string, f *Field, v reflect.Value) {
 			}
 		}
 	case reflect.Map:
-		check := w.checks[f.Tag.Get("check")]
+		check := w.checks[f.check]
 		if check == nil {
 			return
 		}
@@ -148,7 +148,7 @@ func (w *walk) value(path string, f *Field, v reflect.Value, isSet bool) {
 
 // fix says what is wrong with one value. hasDefault says that it names the default.
 func (c Checks) fix(f *Field, v reflect.Value, isSet bool) (fix string, hasDefault bool) {
-	name := f.Tag.Get("check")
+	name := f.check
 	switch {
 	case v.IsZero() && (!isSet && f.IsOptional() || f.Tag.Get("zero") != ""):
 	case len(f.OneOf) > 0:
@@ -165,7 +165,7 @@ func (c Checks) fix(f *Field, v reflect.Value, isSet bool) (fix string, hasDefau
 
 // Text says what is wrong with a text that a value of the field could not be read from.
 func (c Checks) Text(f *Field, text string) string {
-	if check := c[f.Tag.Get("check")]; check != nil {
+	if check := c[f.check]; check != nil {
 		if fix := check(text); fix != "" {
 			return f.withExample(fix)
 		}
@@ -174,7 +174,9 @@ func (c Checks) Text(f *Field, text string) string {
 }
 
 // IsOptional says that zero stands for a default or for none.
-func (f *Field) IsOptional() bool {
+func (f *Field) IsOptional() bool { return f.isOptional }
+
+func isOptional(f *Field) bool {
 	if f.Tag.Get("required") != "" {
 		return false
 	}
@@ -182,7 +184,7 @@ func (f *Field) IsOptional() bool {
 		return true
 	}
 	_, hasNone := f.Tag.Lookup("none")
-	return hasNone || f.Default.IsValid() || !f.min.IsValid() && f.Tag.Get("check") == ""
+	return hasNone || f.Default.IsValid() || !f.min.IsValid() && f.check == ""
 }
 
 func (f *Field) words() string {

@@ -56,6 +56,10 @@ type Field struct {
 
 	min, max reflect.Value
 	isList   bool
+	// Validation needs these for every value, and reading a tag is slow.
+	maxEntries int
+	check      string
+	isOptional bool
 }
 
 // maxEntries bounds every list that people write, unless its tag has another number.
@@ -101,6 +105,9 @@ func newField(f *reflect.StructField, name string) Field {
 			*tag.value = parse(out.Type, text)
 		}
 	}
+	out.maxEntries, _ = strconv.Atoi(f.Tag.Get("most"))
+	out.check = f.Tag.Get("check")
+	out.isOptional = isOptional(&out)
 	return out
 }
 
@@ -135,12 +142,7 @@ func (f *Field) In(record any) reflect.Value {
 }
 
 // MaxEntries returns how many entries a list or a map may have.
-func (f *Field) MaxEntries() int {
-	if n, err := strconv.Atoi(f.Tag.Get("most")); err == nil {
-		return n
-	}
-	return maxEntries
-}
+func (f *Field) MaxEntries() int { return cmp.Or(f.maxEntries, maxEntries) }
 
 // WithDefaults returns a struct with the default in each field that is zero and has one. Structs within it stay as they are.
 func WithDefaults[T any](v T) T {

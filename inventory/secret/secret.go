@@ -5,9 +5,10 @@ package secret
 import (
 	"log/slog"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 // hidden stands in place of a secret.
@@ -18,26 +19,26 @@ const sum = "sha256:[0-9a-f]{64}"
 
 // forms match secrets by what they look like. The first group is what may be shown of one, the second the secret itself, or its hash. Names
 // of pools, droplets and nodes have no underscore, and none is as long as a join token.
-var forms = []*regexp.Regexp{
-	regexp.MustCompile(`(doproxy_[a-z0-9-]{1,40}_)(` + sum + `|[0-9a-fA-F]{16,})`),
-	regexp.MustCompile(`(doproxy-join-[0-9]+-)(` + sum + `|[A-Za-z0-9_-]{60,})`),
-	regexp.MustCompile(`(do[opr]_v1_)(` + sum + `|[0-9a-fA-F]{16,})`),
-	regexp.MustCompile(`(whsec_)(` + sum + `|[A-Za-z0-9+/]{16,}={0,2})`),
+var forms = []*lazyregexp.Regexp{
+	lazyregexp.New(`(doproxy_[a-z0-9-]{1,40}_)(` + sum + `|[0-9a-fA-F]{16,})`),
+	lazyregexp.New(`(doproxy-join-[0-9]+-)(` + sum + `|[A-Za-z0-9_-]{60,})`),
+	lazyregexp.New(`(do[opr]_v1_)(` + sum + `|[0-9a-fA-F]{16,})`),
+	lazyregexp.New(`(whsec_)(` + sum + `|[A-Za-z0-9+/]{16,}={0,2})`),
 	// The URL of an incoming webhook is its password.
-	regexp.MustCompile(`(https://(?:hooks\.slack\.com/[a-z]+|(?:[a-z]+\.)?discord(?:app)?\.com/api/webhooks)/)(` + sum + `|[^\s"'?]+)`),
+	lazyregexp.New(`(https://(?:hooks\.slack\.com/[a-z]+|(?:[a-z]+\.)?discord(?:app)?\.com/api/webhooks)/)(` + sum + `|[^\s"'?]+)`),
 	// The end may be missing, where a text was cut.
-	regexp.MustCompile(`(?s)(-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----)(` + sum + `|.*?(?:-----END [A-Z0-9 ]*PRIVATE KEY-----|$))`),
+	lazyregexp.New(`(?s)(-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----)(` + sum + `|.*?(?:-----END [A-Z0-9 ]*PRIVATE KEY-----|$))`),
 	// An option of a command, unless its value is a variable.
-	regexp.MustCompile(`(--[a-z-]*(?:password|secret|token|api-key)=)(` + sum + `|[^\s"'$][^\s"']*)`),
+	lazyregexp.New(`(--[a-z-]*(?:password|secret|token|api-key)=)(` + sum + `|[^\s"'$][^\s"']*)`),
 	// The password of a URL. One with a slash in it is none for programs, but people write it: what stands after the colon of a host is a
 	// port, and has digits alone.
-	regexp.MustCompile(`([A-Za-z][A-Za-z0-9+.-]*://[^\s/?#:@\["']*:)([^\s/?#"']+|[^\s/?#"']*[^\s/?#"'0-9][/?#][^\s"'@]*)@`),
+	lazyregexp.New(`([A-Za-z][A-Za-z0-9+.-]*://[^\s/?#:@\["']*:)([^\s/?#"']+|[^\s/?#"']*[^\s/?#"'0-9][/?#][^\s"'@]*)@`),
 }
 
 // marks are in every text that has a secret's form.
 var marks = []string{"://", "_v1_", "doproxy", "whsec_", "PRIVATE KEY", "password=", "secret=", "token=", "api-key="}
 
-var hash = regexp.MustCompile("^" + sum + "$")
+var hash = lazyregexp.New("^" + sum + "$")
 
 // IsHash says whether a text is a hash that stands for a secret.
 func IsHash(text string) bool { return hash.MatchString(text) }
@@ -98,7 +99,10 @@ var names = []string{
 // IsName says whether a field or variable of this name has a secret, such as password or stats_password.
 func IsName(name string) bool {
 	name = strings.ReplaceAll(strings.ToLower(name), "-", "_")
-	return slices.ContainsFunc(names, func(last string) bool { return name == last || strings.HasSuffix(name, "_"+last) })
+	return slices.ContainsFunc(names, func(last string) bool {
+		before, isLast := strings.CutSuffix(name, last)
+		return isLast && (before == "" || strings.HasSuffix(before, "_"))
+	})
 }
 
 // HideAttr is slog.HandlerOptions.ReplaceAttr of a log without secrets. The message is an attribute too.

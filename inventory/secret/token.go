@@ -2,9 +2,10 @@ package secret
 
 import (
 	"encoding/binary"
-	"regexp"
 	"strings"
 	"unicode/utf16"
+
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 // What tokens of doproxy begin with: those of the API, and those with which a node joins the store.
@@ -13,13 +14,13 @@ const (
 	JoinToken = "doproxy-join-"
 )
 
-var digitalOcean = regexp.MustCompile(`^do[opr]_v1_`)
+var digitalOcean = lazyregexp.New(`^do[opr]_v1_`)
 
 // IsOfDigitalOcean says whether a text looks like a token of DigitalOcean.
 func IsOfDigitalOcean(text string) bool { return digitalOcean.MatchString(text) }
 
 // assignment is a line of an environment file or a script, such as export DIGITALOCEAN_TOKEN="…", or a key of YAML.
-var assignment = regexp.MustCompile(`^(?:export\s+|set\s+|\$env:)?[A-Za-z_][A-Za-z0-9_]*\s*[=:]\s*([^=\s].*)$`)
+var assignment = lazyregexp.New(`^(?:export\s+|set\s+|\$env:)?[A-Za-z_][A-Za-z0-9_]*\s*[=:]\s*([^=\s].*)$`)
 
 // TokenIn returns the token in a file that may have more than that: the name of a variable before it, quotes, or a byte order mark.
 func TokenIn(data []byte) string {

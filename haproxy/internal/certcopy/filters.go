@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/google/renameio/v2"
 
 	"github.com/doproxy/doproxy/internal/keyring/certchain"
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -29,8 +29,8 @@ const (
 )
 
 var (
-	listableFile = regexp.MustCompile(`^[^\s#\[\]]+$`)
-	listableName = regexp.MustCompile(`^(\*\.)?[\w.-]{1,253}$`)
+	listableFile = lazyregexp.New(`^[^\s#\[\]]+$`)
+	listableName = lazyregexp.New(`^(\*\.)?[\w.-]{1,253}$`)
 )
 
 // BindPath returns what a bind names in order to load the copies.

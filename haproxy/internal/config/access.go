@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -107,14 +108,16 @@ func (l *ruleList) addClientChecks(p *party) {
 // addSourceChecks applies allow and deny. Cloudflare is matched against the connection's peer, because src is the client behind it.
 func (l *ruleList) addSourceChecks(r *inventory.AccessRule, name, deny, peer string) {
 	declare := func(acl string, sources []string) {
+		var networks []netip.Prefix
 		for _, source := range sources {
 			var network inventory.Network
 			if source == inventory.Cloudflare {
 				l.addf("acl %s %s %s", acl, peer, strings.Join(inventory.CloudflareNetworks(), " "))
 			} else if network.UnmarshalText([]byte(source)) == nil {
-				l.addf("acl %s src %s", acl, network)
+				networks = append(networks, network.Prefix)
 			}
 		}
+		l.addNetworks(acl, networks)
 	}
 	declare(name+"_deny", r.Deny)
 	if len(r.Deny) > 0 {

@@ -2,22 +2,24 @@ package config
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"text/template"
 	"text/template/parse"
+
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 // blockNames are the empty blocks of the built-in template, which an operator can define.
 var blockNames = []string{"global", "defaults", "frontend", "tcp_frontend", "backend", "sections"}
 
 // notComment finds a line that is neither blank nor a comment.
-var notComment = regexp.MustCompile(`(?m)^\s*[^#\s]`)
+var notComment = lazyregexp.New(`(?m)^\s*[^#\s]`)
 
 func parseText(text string) (*template.Template, error) {
-	return template.New("haproxy.cfg").Option("missingkey=error").Funcs(template.FuncMap{"ms": duration}).Parse(text)
+	functions := template.FuncMap{"ms": duration, "networks": networkLines}
+	return template.New("haproxy.cfg").Option("missingkey=error").Funcs(functions).Parse(text)
 }
 
 // hasOnlyBlocks reports whether a template consists of definitions and comments.

@@ -22,8 +22,8 @@ func (l *ruleList) addClientIdentity(p *party, trusted []netip.Prefix) {
 		return
 	}
 	untrusted := p.on
-	for _, network := range trusted {
-		l.addf("acl proxied_to_%s var(sess.peer) -m ip %s", p.id, network)
+	for _, line := range networkLines(trusted) {
+		l.addf("acl proxied_to_%s var(sess.peer) -m ip %s", p.id, line)
 		untrusted = p.on + " !proxied_to_" + p.id
 	}
 	l.removeHeaders(untrusted, certificateHeaders...)

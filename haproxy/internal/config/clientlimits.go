@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
+	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/treatment"
 )
 
@@ -52,9 +54,20 @@ func (v *view) ConnectionRules() []string {
 }
 
 func (l *ruleList) addNetworks(acl string, networks []netip.Prefix) {
-	for _, network := range networks {
-		l.addf("acl %s src %s", acl, network)
+	for _, line := range networkLines(networks) {
+		l.addf("acl %s src %s", acl, line)
 	}
+}
+
+// networksPerLine keeps an acl line within HAProxy's 64 words.
+const networksPerLine = 56
+
+// networkLines returns the values of an ACL's lines. HAProxy tests lines one by one, but looks up the networks of a line in a tree.
+func networkLines(networks []netip.Prefix) (lines []string) {
+	for line := range slices.Chunk(networks, networksPerLine) {
+		lines = append(lines, strings.Join(lists.Map(line, netip.Prefix.String), " "))
+	}
+	return lines
 }
 
 func tooManyRequests(retryAfter int) string {

@@ -70,8 +70,8 @@ func (l *ruleList) addClientPort(trusted []netip.Prefix) {
 		return
 	}
 
-	for _, network := range trusted {
-		l.addf("acl is_proxied var(sess.peer) -m ip %s", network)
+	for _, line := range networkLines(trusted) {
+		l.addf("acl is_proxied var(sess.peer) -m ip %s", line)
 	}
 	l.addf("http-request set-var(txn.port) int(80) if is_proxied")
 	l.addf("http-request set-var(txn.port) int(443) if is_proxied { req.hdr(X-Forwarded-Proto,1) -i -m str https wss }")

@@ -5,11 +5,11 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 	"github.com/doproxy/doproxy/internal/model/lists"
 )
 
@@ -21,7 +21,7 @@ const OwnHead = "# Written by doproxy."
 func IsOwnFile(content []byte) bool { return bytes.HasPrefix(content, []byte(OwnHead)) }
 
 // clientSection finds a section of a configuration file that takes connections.
-var clientSection = regexp.MustCompile(`(?m)^\s*(?:frontend|listen)\s`)
+var clientSection = lazyregexp.New(`(?m)^\s*(?:frontend|listen)\s`)
 
 // TakesClients reports whether a configuration file has a section that takes connections.
 func TakesClients(content []byte) bool { return clientSection.Match(content) }

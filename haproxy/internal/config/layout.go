@@ -213,7 +213,11 @@ func frontendOf(s *section, settings proxySettings) *frontendLayout {
 // Inspect reads the layout off a configuration file that the template has made of
 // a configuration.
 func Inspect(t *template.Template, cfg *Config, file []byte) *Layout {
-	l := InspectFile(file)
+	return InspectFile(file).withPools(t, cfg)
+}
+
+// withPools adds what the template and the configuration say about a file's backends.
+func (l *Layout) withPools(t *template.Template, cfg *Config) *Layout {
 	for i := range cfg.Backends {
 		if b := l.backends[cfg.Backends[i].Name]; b != nil {
 			b.pool = true

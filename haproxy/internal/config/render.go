@@ -30,7 +30,8 @@ var Builtin = template.Must(ParseTemplate(defaultTemplate))
 // there has the fields of Backend, ServerOptions and ServerLines: all its
 // server lines, ready made. (A template may range over .Servers instead, but
 // servers added at run time get ServerOptions alone.) The function
-// ms writes a duration. A text that only defines named blocks extends the built-in template.
+// ms writes a duration, and networks joins a list into the values of a few acl lines.
+// A text that only defines named blocks extends the built-in template.
 func ParseTemplate(text string) (*template.Template, error) {
 	t, err := parseText(text)
 	switch {
@@ -65,23 +66,37 @@ func TemplateFile(path string) func() (*template.Template, error) {
 // Render writes the configuration file. A nil template is the default one. The
 // configuration is validated first.
 func Render(tmpl *template.Template, cfg Config) ([]byte, error) {
+	out, _, err := render(tmpl, cfg)
+	return out, err
+}
+
+// RenderAndInspect is Render, and Inspect of its result, which it parses only once.
+func RenderAndInspect(tmpl *template.Template, cfg *Config) ([]byte, *Layout, error) {
+	out, l, err := render(tmpl, *cfg)
+	if err != nil {
+		return nil, nil, err
+	}
+	return out, l.withPools(tmpl, cfg), nil
+}
+
+func render(tmpl *template.Template, cfg Config) ([]byte, *Layout, error) {
 	if err := cfg.Validate(); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	out, err := RenderValid(tmpl, &cfg)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	l := InspectFile(out)
 	err = errors.Join(l.checkSocket(cfg.Global), l.checkComplete(&cfg), l.checkServers(&cfg), checkGRPCRules(&cfg, out),
-		checkOptions(tmpl, &cfg), checkMatcherRules(&cfg, out), checkRequestRules(&cfg, out))
+		checkOptions(tmpl, &cfg), checkMatcherRules(&cfg, out), checkRequestRules(tmpl, &cfg, out))
 	if err == nil && !isStock(tmpl) { // what is wrong with servers to come is better known now
 		others := withProbes(&cfg)
 		if file, failed := RenderValid(tmpl, others); failed == nil {
 			err = InspectFile(file).checkServers(others)
 		}
 	}
-	return out, err
+	return out, l, err
 }
 
 // RenderValid is Render for a configuration that is known to be valid.

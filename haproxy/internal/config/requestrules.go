@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"text/template"
 	"time"
 
 	"github.com/doproxy/doproxy/internal/model/idn"
@@ -111,8 +112,8 @@ func (b *Backend) proxyOptions() string {
 
 // checkRequestRules rejects a file that lacks any request rule, or the variables that they read. checkOptions would accept a template
 // that renders only a part of an option.
-func checkRequestRules(cfg *Config, file []byte) error {
-	if len(cfg.clientBinds()) == 0 {
+func checkRequestRules(t *template.Template, cfg *Config, file []byte) error {
+	if t == nil || t == Builtin || len(cfg.clientBinds()) == 0 { // the search takes the whole file for each pool
 		return nil
 	}
 	v := newView(cfg)

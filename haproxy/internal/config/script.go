@@ -4,10 +4,11 @@ import (
 	"bytes"
 	"cmp"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 // Script is what a takeover must know of a configuration file that the script of 2015 wrote.
@@ -34,7 +35,7 @@ const (
 )
 
 // stockDirectives match the words of the stock template's lines, joined by spaces, by section. Its bind and timeouts are handled apart.
-var stockDirectives = map[string]*regexp.Regexp{
+var stockDirectives = map[string]*lazyregexp.Regexp{
 	scriptGlobal: oneOf(`log /dev/log (local0|local1 notice)`, `chroot /var/lib/haproxy`, `(user|group) haproxy`, `daemon`, `maxconn 2048`,
 		`stats socket /run/haproxy/admin\.sock mode 660 level admin`, `stats timeout 30s`,
 		`ca-base /etc/ssl/certs`, `crt-base /etc/ssl/private`, `ssl-default-bind-options no-sslv3`,
@@ -50,8 +51,8 @@ var stockDirectives = map[string]*regexp.Regexp{
 // ScriptHeaderFix replaces the stock template's reqadd line, which HAProxy has rejected since 2.1.
 const ScriptHeaderFix = "http-request add-header X-Forwarded-Proto http"
 
-func oneOf(patterns ...string) *regexp.Regexp {
-	return regexp.MustCompile("^(" + strings.Join(patterns, "|") + ")$")
+func oneOf(patterns ...string) *lazyregexp.Regexp {
+	return lazyregexp.New("^(" + strings.Join(patterns, "|") + ")$")
 }
 
 var stockTimeouts = Timeouts{Connect: 5 * time.Second, Client: 50 * time.Second, Server: 50 * time.Second}
@@ -63,7 +64,7 @@ var timeoutSections = map[string][]string{
 }
 
 // scriptServer matches a server as the script of 2015 writes it. Its name alone proves nothing: people call servers www-1 too.
-var scriptServer = regexp.MustCompile(`(?m)^[ \t]*server[ \t]+www-\d+[ \t].*#[ \t]*id:\d+, hostname:`)
+var scriptServer = lazyregexp.New(`(?m)^[ \t]*server[ \t]+www-\d+[ \t].*#[ \t]*id:\d+, hostname:`)
 
 // HasScriptServer reports whether a configuration file has a server with the script's signature. doproxy's own files have it too.
 func HasScriptServer(file []byte) bool { return scriptServer.Match(file) }

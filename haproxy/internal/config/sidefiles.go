@@ -2,11 +2,11 @@ package config
 
 import (
 	"bytes"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/doproxy/doproxy/internal/model/hexid"
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 	"github.com/doproxy/doproxy/internal/model/lists"
 )
 
@@ -31,7 +31,7 @@ func RouteMapPrefix(configFile string) string { return configFile + ".routes-" }
 func SettingsMapPrefix(configFile string) string { return configFile + ".settings-" }
 
 // mapName is what distinguishes maps of one kind by their names. HAProxy can be given another one's content at run time.
-var mapName = regexp.MustCompile(`\.(routes|fast|settings|https)-[0-9a-f]{16}\.map`)
+var mapName = lazyregexp.New(`\.(routes|fast|settings|https)-[0-9a-f]{16}\.map`)
 
 // settingsMap returns the file with the map of the settings that HAProxy looks up for each request.
 func (c *Config) settingsMap() SideFile {

@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 	"text/template"
 
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -118,7 +118,7 @@ func (p *optionProbe) collect(v reflect.Value, pool string) {
 }
 
 // sharedMapName matches the names of the maps that options share. A changed name does not show that a template uses the option.
-var sharedMapName = regexp.MustCompile(`\.(fast|settings|https)-[0-9a-f]{16}\.map`)
+var sharedMapName = lazyregexp.New(`\.(fast|settings|https)-[0-9a-f]{16}\.map`)
 
 // without renders a template with an option cleared. A template that fails then gives nil, which differs from any output.
 func (p *optionProbe) without(t *template.Template, fields ...reflect.Value) []byte {

@@ -54,13 +54,12 @@ func (w *reconciler) draftWith(t *template.Template, source *config.Config) (*dr
 			}
 		}
 	}
-	content, err := config.Render(t, *cfg)
+	content, l, err := config.RenderAndInspect(t, cfg)
 	if err != nil {
 		return nil, err
 	}
 	// Those that the content does not name are removed again.
 	beside = slices.DeleteFunc(beside, func(f config.SideFile) bool { return !bytes.Contains(content, []byte(f.Path)) })
-	l := config.Inspect(t, cfg, content)
 	return &draft{config: source, content: content, template: t, layout: l, sideFiles: beside, stamps: w.certificates.Stat(l.Files)}, nil
 }
 

@@ -6,11 +6,11 @@ import (
 	"io/fs"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/doproxy/doproxy/internal/cli/scaffold/manifest"
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -87,7 +87,7 @@ func (a *App) warnf(format string, args ...any) {
 	}
 }
 
-var exampleDomain = regexp.MustCompile(`(^|\.)example\.(com|net|org)$`)
+var exampleDomain = lazyregexp.New(`(^|\.)example\.(com|net|org)$`)
 
 // lastProgram returns the part of a command line that keeps running.
 func lastProgram(line string) string { return line[strings.LastIndexAny(line, "&;\n")+1:] }

@@ -5,11 +5,11 @@ import (
 	"encoding/json"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/doproxy/doproxy/internal/cli/scaffold/manifest"
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 // stage is what a build stage of a Dockerfile declares. See https://docs.docker.com/reference/dockerfile/.
@@ -41,10 +41,10 @@ func (in instruction) list(plain ...string) []string {
 }
 
 var (
-	escapeDirective = regexp.MustCompile("(?i)^(?:#.*=.*\n)*#[ \t]*escape[ \t]*=[ \t]*`")
-	commentOrBlank  = regexp.MustCompile(`(?m)^[ \t]*(?:#.*)?\n`)
-	heredoc         = regexp.MustCompile(`(?:^|[^<])<<-?["']?([A-Za-z_][\w.-]*)`)
-	word            = regexp.MustCompile(`(?:"(?:[^"\\]|\\.)*"|'[^']*'|\S)+`)
+	escapeDirective = lazyregexp.New("(?i)^(?:#.*=.*\n)*#[ \t]*escape[ \t]*=[ \t]*`")
+	commentOrBlank  = lazyregexp.New(`(?m)^[ \t]*(?:#.*)?\n`)
+	heredoc         = lazyregexp.New(`(?:^|[^<])<<-?["']?([A-Za-z_][\w.-]*)`)
+	word            = lazyregexp.New(`(?:"(?:[^"\\]|\\.)*"|'[^']*'|\S)+`)
 	quotes          = strings.NewReplacer(`"`, "", "'", "")
 )
 
@@ -56,7 +56,7 @@ func instructions(text string) (all []instruction) {
 		escape = "`"
 	}
 	text = commentOrBlank.ReplaceAllString(text, "")
-	text = regexp.MustCompile(escape+`[ \t]*\n`).ReplaceAllString(text, "")
+	text = lazyregexp.New(escape+`[ \t]*\n`).ReplaceAllString(text, "")
 
 	lines := strings.Split(text, "\n")
 	for len(lines) > 0 {

@@ -3,10 +3,10 @@ package scaffold
 import (
 	"encoding/json"
 	"io/fs"
-	"regexp"
 	"strings"
 
 	"github.com/doproxy/doproxy/internal/cli/scaffold/manifest"
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 // Framework has the settings that suit a framework's application, as in the folder examples. The zero value is no framework.
@@ -24,11 +24,11 @@ type Framework struct {
 }
 
 var (
-	commentLine   = regexp.MustCompile(`(?m)^[ \t]*(#|//).*`)
-	railsHealth   = regexp.MustCompile(`\b(?:get|match)[ (]+:?/?([\w/.-]*\w)/?(?: *=>|,\s*to:|,\s*:to *=>) *rails/health#show`)
-	railsUp       = regexp.MustCompile(`(?m)^[ \t]{0,2}get[ (]+:?/?(up)/?(?:[ ,)]|$)`) // a deeper one has a prefix
-	laravelHealth = regexp.MustCompile(`\bhealth: */?([\w/.-]+)`)
-	laravelTask   = regexp.MustCompile(`Schedule::|\$schedule->`)
+	commentLine   = lazyregexp.New(`(?m)^[ \t]*(#|//).*`)
+	railsHealth   = lazyregexp.New(`\b(?:get|match)[ (]+:?/?([\w/.-]*\w)/?(?: *=>|,\s*to:|,\s*:to *=>) *rails/health#show`)
+	railsUp       = lazyregexp.New(`(?m)^[ \t]{0,2}get[ (]+:?/?(up)/?(?:[ ,)]|$)`) // a deeper one has a prefix
+	laravelHealth = lazyregexp.New(`\bhealth: */?([\w/.-]+)`)
+	laravelTask   = lazyregexp.New(`Schedule::|\$schedule->`)
 )
 
 // detectFramework tries the server frameworks first, because their repositories often have a package.json too.
@@ -75,7 +75,7 @@ func detectLaravel(folder fs.FS) Framework {
 }
 
 // findPath returns the URL path in the group of the first pattern that matches, or "".
-func findPath(code string, patterns ...*regexp.Regexp) string {
+func findPath(code string, patterns ...*lazyregexp.Regexp) string {
 	for _, pattern := range patterns {
 		if m := pattern.FindStringSubmatch(code); m != nil && m[1] != "null" {
 			return "/" + m[1]

@@ -1,27 +1,27 @@
 package scaffold
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/doproxy/doproxy/internal/cli/scaffold/manifest"
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 // gunicornVariable has options that gunicorn adds to those of its command line.
 const gunicornVariable = "GUNICORN_CMD_ARGS"
 
 var (
-	gunicornCall = regexp.MustCompile(`(?:^|[\s/])gunicorn3?(\s.*|$)`)
-	configOption = regexp.MustCompile(`\s(?:-c[\s=]*|--config[\s=]+)(?:file:)?(\S+)`)
+	gunicornCall = lazyregexp.New(`(?:^|[\s/])gunicorn3?(\s.*|$)`)
+	configOption = lazyregexp.New(`\s(?:-c[\s=]*|--config[\s=]+)(?:file:)?(\S+)`)
 
 	// syncOption matches the options that keep sync workers, although they name the workers or have a variable as their value.
-	syncOption = regexp.MustCompile(`--threads[\s=]+1\b|(-k|--worker-class)[\s=]*sync\b|(-[btw]|--(bind|\S*timeout|workers|log-level))\s+\$`)
+	syncOption = lazyregexp.New(`--threads[\s=]+1\b|(-k|--worker-class)[\s=]*sync\b|(-[btw]|--(bind|\S*timeout|workers|log-level))\s+\$`)
 	// otherOption matches the remaining options that may select other workers. A Unix socket implies a proxy in the container.
-	otherOption = regexp.MustCompile("\\s(-k|--thr|--worker-cl|--paste|[$`])|unix:")
+	otherOption = lazyregexp.New("\\s(-k|--thr|--worker-cl|--paste|[$`])|unix:")
 	// syncSetting and otherSetting do the same for a configuration file.
-	syncSetting  = regexp.MustCompile(`(?m)^(threads *= *1|worker_class *= *sync)\s*(#.*)?$`)
-	otherSetting = regexp.MustCompile(`\b(threads|worker_class)\b|import \*|unix:`)
+	syncSetting  = lazyregexp.New(`(?m)^(threads *= *1|worker_class *= *sync)\s*(#.*)?$`)
+	otherSetting = lazyregexp.New(`\b(threads|worker_class)\b|import \*|unix:`)
 )
 
 // warnOfSyncWorkers warns if the main process is gunicorn with sync workers, unless the files leave that in doubt.

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"io/fs"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/doproxy/doproxy/internal/cli/scaffold/manifest"
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 // image is what the Dockerfile says about the application's image.
@@ -47,10 +47,10 @@ const (
 )
 
 var (
-	wrapperWord = regexp.MustCompile(`^(tini(-static)?|dumb-init|catatonit|init|env|launcher|docker-php-entrypoint|exec|--|-[gs])$`)
-	runner      = regexp.MustCompile(`^(uv|poetry|pipenv) run$`)
+	wrapperWord = lazyregexp.New(`^(tini(-static)?|dumb-init|catatonit|init|env|launcher|docker-php-entrypoint|exec|--|-[gs])$`)
+	runner      = lazyregexp.New(`^(uv|poetry|pipenv) run$`)
 	// runsArguments matches exec "$@" and its variants, in a script without quotes.
-	runsArguments = regexp.MustCompile(`(?m)(^|[;&]|\bexec|\bthen|\belse| --|\b(gosu|su-exec) \S+|entrypoint\S*)[ \t]*\$\{?[@*]`)
+	runsArguments = lazyregexp.New(`(?m)(^|[;&]|\bexec|\bthen|\belse| --|\b(gosu|su-exec) \S+|entrypoint\S*)[ \t]*\$\{?[@*]`)
 )
 
 func (im *image) kindOf(entrypoint []string) entrypointKind {

@@ -9,13 +9,14 @@ import (
 
 	"github.com/doproxy/doproxy/internal/cli/scaffold/manifest"
 	"github.com/doproxy/doproxy/internal/model/conflict"
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 	"github.com/doproxy/doproxy/internal/model/lists"
 )
 
 var (
-	prismaSQLite   = regexp.MustCompile(`provider\s*=\s*sqlite`)
-	djangoDatabase = regexp.MustCompile(`backends\.(postg|mysql|oracle)|DATABASE_URL|dj_database_url|env\.db`)
-	railsUploads   = regexp.MustCompile(`active_storage\.service\s*=\s*:?local\b`)
+	prismaSQLite   = lazyregexp.New(`provider\s*=\s*sqlite`)
+	djangoDatabase = lazyregexp.New(`backends\.(postg|mysql|oracle)|DATABASE_URL|dj_database_url|env\.db`)
+	railsUploads   = lazyregexp.New(`active_storage\.service\s*=\s*:?local\b`)
 )
 
 // describeLocalData returns one warning about all data that the application keeps on its disk, or "".

@@ -3,11 +3,11 @@ package scaffold
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/doproxy/doproxy/internal/cli/scaffold/manifest"
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 	"github.com/doproxy/doproxy/internal/model/lists"
 )
 
@@ -160,7 +160,7 @@ func (a *App) fitCommand(image *image, entrypoint []string, c manifest.Command) 
 // names are the names of pools or jobs that are taken.
 type names map[string]bool
 
-var notInName = regexp.MustCompile(`[^a-z0-9]+`)
+var notInName = lazyregexp.New(`[^a-z0-9]+`)
 
 // claim takes a valid, unused name that resembles another tool's.
 func (taken names) claim(original string) string {

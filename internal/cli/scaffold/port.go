@@ -2,25 +2,25 @@ package scaffold
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 
 	"github.com/doproxy/doproxy/internal/cli/scaffold/manifest"
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 var (
-	portOption = regexp.MustCompile(`(?: --port[ =]| -p ?|(?:0\.0\.0\.0|\[::\]|[ =]):)(\d{2,5})\b`)
+	portOption = lazyregexp.New(`(?: --port[ =]| -p ?|(?:0\.0\.0\.0|\[::\]|[ =]):)(\d{2,5})\b`)
 	// sitePortOption matches only what cannot be the address of another listener, such as --metrics-addr :9090.
-	sitePortOption = regexp.MustCompile(
+	sitePortOption = lazyregexp.New(
 		` (?:--port[ =]|-p ?|(?:-b|--bind|--listen|runserver)[ =](?:tcp://)?(?:0\.0\.0\.0|\[::\])?:)(\d{2,5})\b`)
-	portVariable = regexp.MustCompile(`\$\{?PORT\b`)
+	portVariable = lazyregexp.New(`\$\{?PORT\b`)
 
 	// debuggerPorts are the usual ports of the debuggers of Go, Java, Python and Node.js.
 	debuggerPorts = []uint16{2345, 5005, 5678, 9229}
 )
 
 // portOfCommand returns the port in an option of a command's last program, or zero. Earlier ones may wait for a database.
-func portOfCommand(option *regexp.Regexp, line string) uint16 {
+func portOfCommand(option *lazyregexp.Regexp, line string) uint16 {
 	m := option.FindStringSubmatch(lastProgram(line))
 	if m == nil {
 		return 0

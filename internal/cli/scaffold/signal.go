@@ -2,14 +2,14 @@ package scaffold
 
 import (
 	"cmp"
-	"regexp"
 	"strings"
 
 	"github.com/doproxy/doproxy/internal/cli/scaffold/manifest"
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 // scriptRunner matches the package managers that run a script with `sh -c`. Debian's sh does not pass SIGINT on, and keeps waiting.
-var scriptRunner = regexp.MustCompile(`(?:^|[\s/])(npm|npx|pnpm|yarn)(?:\s|$)`)
+var scriptRunner = lazyregexp.New(`(?:^|[\s/])(npm|npx|pnpm|yarn)(?:\s|$)`)
 
 // chooseStopSignal returns a process's signal, or SIGTERM if that one would not reach the application.
 func (a *App) chooseStopSignal(image *image, p manifest.Process) string {

@@ -3,11 +3,12 @@ package scaffold
 import (
 	"io/fs"
 	"path"
-	"regexp"
 	"slices"
+
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
-var pythonSocketIO = regexp.MustCompile(`(?i)\b(flask|python)[-_]socketio\b`)
+var pythonSocketIO = lazyregexp.New(`(?i)\b(flask|python)[-_]socketio\b`)
 
 // usesSocketIO reports whether an application, or a package in its workspace, depends on a socket.io server.
 func usesSocketIO(code fs.FS) bool {

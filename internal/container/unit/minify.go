@@ -1,21 +1,24 @@
 package unit
 
 import (
-	"regexp"
 	"strings"
 	"unicode"
+
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
+
+const annotationForm = `(?::|->)(?:[\w.|]|\[(?:[^\[\]]|\[[^\[\]]*\])*\])+`
 
 var (
 	// pythonToken matches a string, a comment, a word, a line break with the next line's indentation, or any other character but a space.
-	pythonToken = regexp.MustCompile(`[a-z]{0,2}(?:"""(?s:.*?)"""|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*')|#.*|\w+|\n *|\S`)
+	pythonToken = lazyregexp.New(`[a-z]{0,2}(?:"""(?s:.*?)"""|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*')|#.*|\w+|\n *|\S`)
 	// signature matches a function's first line, and annotation each type in it, including one that has nested brackets.
-	signature  = regexp.MustCompile(`(?m)^ *def [^"'\n]*(?:""[^"'\n]*)*:$`)
-	annotation = regexp.MustCompile(`(?::|->)(?:[\w.|]|\[(?:[^\[\]]|\[[^\[\]]*\])*\])+`)
+	signature  = lazyregexp.New(`(?m)^ *def [^"'\n]*(?:""[^"'\n]*)*:$`)
+	annotation = lazyregexp.New(annotationForm)
 	// typedAssignment matches the start of a statement such as "names:list[str]=[]".
-	typedAssignment = regexp.MustCompile(`(?m)^( *[\w.]+)` + annotation.String() + `=`)
+	typedAssignment = lazyregexp.New(`(?m)^( *[\w.]+)` + annotationForm + `=`)
 
-	commentLine = regexp.MustCompile(`(?m)^[ \t]*# [^$\n]*\n`)
+	commentLine = lazyregexp.New(`(?m)^[ \t]*# [^$\n]*\n`)
 )
 
 // minifyPython returns a module without its comments, its docstrings, its type annotations and its optional spaces. Line numbers

@@ -10,13 +10,13 @@ import (
 	"encoding/json"
 	"hash/crc32"
 	"io"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 
 	"github.com/doproxy/doproxy/deploy"
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 // Config is everything that the unit knows about its container. Its secrets are plain text.
@@ -80,9 +80,9 @@ var (
 
 var (
 	// configLine matches the Config in cloudConfig.
-	configLine = regexp.MustCompile(`- path: /etc/doproxy-container\.a85\n +permissions: '0600'\n +content: \|\n +(.*)`)
+	configLine = lazyregexp.New(`- path: /etc/doproxy-container\.a85\n +permissions: '0600'\n +content: \|\n +(.*)`)
 	// base64ConfigLine matches it in the user data of units before version 8.
-	base64ConfigLine = regexp.MustCompile(`- path: /etc/doproxy-container\.json\n +permissions: '0600'\n +encoding: gz\+b64\n +content: (.*)`)
+	base64ConfigLine = lazyregexp.New(`- path: /etc/doproxy-container\.json\n +permissions: '0600'\n +encoding: gz\+b64\n +content: (.*)`)
 )
 
 // UserData returns the cloud-init configuration that installs and starts the unit. The user's text is encoded, so no YAML parser,
@@ -98,13 +98,28 @@ func (c *Config) UserData() string {
 // Size returns the bytes that a Config counts toward the limit for user data. They are those of the first unit's encoding, so that every
 // version accepts the same pools.
 func (c *Config) Size() int {
-	return len(strconv.QuoteToASCII(c.Name)) + base64.StdEncoding.EncodedLen(len(c.compressed()))
+	return c.sizeWith(len(c.compressed()))
+}
+
+// MaxSize returns an upper bound of Size, without compressing.
+func (c *Config) MaxSize() int {
+	const framing = 64 // gzip adds that, and a few bytes to each block that it cannot shrink
+	n := len(c.encoded())
+	return c.sizeWith(n + n/100 + framing)
+}
+
+func (c *Config) sizeWith(compressed int) int {
+	return len(strconv.QuoteToASCII(c.Name)) + base64.StdEncoding.EncodedLen(compressed)
+}
+
+func (c *Config) encoded() []byte {
+	config, _ := json.Marshal(c) //nolint:gosec // the droplet needs the password; strings and numbers cannot fail
+	return config
 }
 
 func (c *Config) compressed() []byte {
-	config, _ := json.Marshal(c) //nolint:gosec // the droplet needs the password; strings and numbers cannot fail
 	// The level decides which pools fit, so it must not change.
-	return compress(config, gzip.DefaultCompression)
+	return compress(c.encoded(), gzip.DefaultCompression)
 }
 
 // ParseUserData returns the Config in the result of any version's UserData, for simulators. ok is false for any other user data.

@@ -3,11 +3,11 @@ package conflict
 import (
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -55,14 +55,15 @@ const notKept = "is not kept: each droplet has its own copy, which is lost when 
 // LocalData explains what happens to data on a container's disk. what is the subject of the sentence, such as "the SQLite database".
 func LocalData(what string) string { return what + " " + notKept }
 
-var sqliteValue = regexp.MustCompile(`^sqlite3?($|[:+])|\.sqlite3?($|\?)|^file:.*\.db\b`)
+var sqliteValue = lazyregexp.New(`^sqlite3?($|[:+])|\.sqlite3?($|\?)|^file:.*\.db\b`)
 
 // IsSQLite reports whether a variable's value selects a SQLite database on disk.
 func IsSQLite(value string) bool {
-	return sqliteValue.MatchString(value) && !strings.Contains(value, ":memory:")
+	mayMatch := strings.Contains(value, "sqlite") || strings.HasPrefix(value, "file:") // each status tests every variable
+	return mayMatch && sqliteValue.MatchString(value) && !strings.Contains(value, ":memory:")
 }
 
-var scratchPath = regexp.MustCompile(`^(/var)?/(run|tmp|log|cache)(/|$)|^/(dev|sys)/|(^|/)(tmp|temp|logs?|\.?cache|node_modules)$`)
+var scratchPath = lazyregexp.New(`^(/var)?/(run|tmp|log|cache)(/|$)|^/(dev|sys)/|(^|/)(tmp|temp|logs?|\.?cache|node_modules)$`)
 
 // IsScratch reports whether a directory is for files that nobody expects to last, such as caches and sockets.
 func IsScratch(directory string) bool { return scratchPath.MatchString(path.Clean(directory)) }

@@ -2,22 +2,22 @@ package conflict
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/treatment"
 	"github.com/doproxy/doproxy/inventory"
 )
 
 // placeholder matches the variables of nginx, Caddy and HAProxy that people copy into headers, redirects and bodies.
-var placeholder = regexp.MustCompile(`\$\{?(remote_|proxy_|http_|server_|request_|upstream_|ssl_|connection_upgrade|time_|` +
+var placeholder = lazyregexp.New(`\$\{?(remote_|proxy_|http_|server_|request_|upstream_|ssl_|connection_upgrade|time_|` +
 	`(scheme|host|hostname|uri|args|is_args|msec)\b)\w*\}?|` +
 	`\{(http\.|remote|client_ip|scheme|host|port|uri|path|query)[\w.-]*\}|%\[[^]]+\]|^%c[ip]$`)
 
 // nginxVariable finds what may be a placeholder in a body. The other forms are usual in scripts and templates.
-var nginxVariable = regexp.MustCompile(`\$(remote|server|http|request)_\w+|\$(host|hostname|scheme|uri)\b`)
+var nginxVariable = lazyregexp.New(`\$(remote|server|http|request)_\w+|\$(host|hostname|scheme|uri)\b`)
 
 const (
 	sentAutomatically = "remove it, because doproxy sends that header automatically"

@@ -4,22 +4,22 @@ import (
 	"cmp"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 	"github.com/doproxy/doproxy/inventory"
 )
 
 var (
-	assignment = regexp.MustCompile(`^\s*[A-Za-z_]\w*=`)
+	assignment = lazyregexp.New(`^\s*[A-Za-z_]\w*=`)
 	// variableArgument matches an option, an address or a path with a variable. It does not match code, as in `php -r`, or a password hash.
-	variableArgument = regexp.MustCompile(`^[\w@%+=:,./\[\]-]*\$([A-Z_][A-Z0-9_]+\b|\{[A-Z_][^}]*\})[\w@%+=:,./${}-]*$`)
+	variableArgument = lazyregexp.New(`^[\w@%+=:,./\[\]-]*\$([A-Z_][A-Z0-9_]+\b|\{[A-Z_][^}]*\})[\w@%+=:,./${}-]*$`)
 	// springProperty matches a placeholder that Spring resolves itself.
-	springProperty = regexp.MustCompile(`^(--|-D)\w+\.[\w.-]+=.*\$\{`)
-	operator       = regexp.MustCompile(`^(&&|\|\||[12&]?>>?(&[12]|/\S+)?|[|;&<])$`)
-	scriptOption   = regexp.MustCompile(`^-[a-z]*c[a-z]*$`)
+	springProperty = lazyregexp.New(`^(--|-D)\w+\.[\w.-]+=.*\$\{`)
+	operator       = lazyregexp.New(`^(&&|\|\||[12&]?>>?(&[12]|/\S+)?|[|;&<])$`)
+	scriptOption   = lazyregexp.New(`^-[a-z]*c[a-z]*$`)
 
 	// shells run the script that follows a scriptOption.
 	shells = []string{"sh", "ash", "bash", "dash", "ksh", "zsh", "su", "runuser", "flock"}

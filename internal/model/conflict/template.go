@@ -1,8 +1,7 @@
 package conflict
 
 import (
-	"regexp"
-
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -20,7 +19,7 @@ func (f *finder) checkMonitoring(p *inventory.Pool) {
 	}
 }
 
-var ecrHost = regexp.MustCompile(`^\d{12}\.dkr[.-]ecr|^public\.ecr\.aws$`)
+var ecrHost = lazyregexp.New(`^\d{12}\.dkr[.-]ecr|^public\.ecr\.aws$`)
 
 // checkRegistry finds a registry that has no lasting passwords.
 func (f *finder) checkRegistry(p *inventory.Pool) {

@@ -13,13 +13,14 @@ import (
 	"net/http"
 	"net/url"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 const (
@@ -32,7 +33,7 @@ const (
 )
 
 // bucketHost matches the endpoints that DigitalOcean, AWS and Backblaze show for a bucket, which begin with the bucket's name.
-var bucketHost = regexp.MustCompile(`^(.+)\.(` +
+var bucketHost = lazyregexp.New(`^(.+)\.(` +
 	`[a-z]+[0-9]+\.digitaloceanspaces\.com|s3([.-][a-z0-9.-]+)?\.amazonaws\.com|s3\.[a-z0-9-]+\.backblazeb2\.com)$`)
 
 // Credentials are an S3 access key. Temporary ones have a SessionToken.

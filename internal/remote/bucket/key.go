@@ -10,11 +10,11 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"regexp"
 	"strings"
 
 	"filippo.io/age"
 
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -42,7 +42,7 @@ func CreateKey(path string) (RecoveryKey, error) {
 }
 
 // padding matches the spaces that a password manager or an editor may add around a line.
-var padding = regexp.MustCompile(`(?m)^\s+|[ \t\r]+$`)
+var padding = lazyregexp.New(`(?m)^\s+|[ \t\r]+$`)
 
 // ReadKey reads a key's file. Its errors never quote the content.
 func ReadKey(path string) (RecoveryKey, error) {

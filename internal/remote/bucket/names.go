@@ -1,15 +1,16 @@
 package bucket
 
 import (
-	"regexp"
 	"time"
+
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 const timeLayout = "20060102T150405Z"
 
 var (
-	backupName = regexp.MustCompile(`^backup-(\d{8}T\d{6}Z)-([\w-]{1,64})\.yml\.age$`)
-	auditName  = regexp.MustCompile(`^audit-[\w.-]+\.age$`)
+	backupName = lazyregexp.New(`^backup-(\d{8}T\d{6}Z)-([\w-]{1,64})\.yml\.age$`)
+	auditName  = lazyregexp.New(`^audit-[\w.-]+\.age$`)
 )
 
 // Backup is what the name of a backup says. Only its signature proves it.

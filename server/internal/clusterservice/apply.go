@@ -13,6 +13,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/doproxy/doproxy/api"
+	"github.com/doproxy/doproxy/internal/model/conflict"
+	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/internal/model/release"
 	"github.com/doproxy/doproxy/internal/model/safeguard"
 	"github.com/doproxy/doproxy/inventory"
@@ -96,6 +98,9 @@ func (s *Service) previewApply(stream grpc.BidiStreamingServer[pb.ApplyRequest, 
 
 // validateApply checks a whole request without changing anything, and returns what it would do.
 func (s *Service) validateApply(ctx context.Context, st *inventory.State, a applyRequest) (applyPlan, *warning.Conflicts, error) {
+	if err := s.checkPoolCount(st, a.poolNames); err != nil {
+		return applyPlan{}, nil, err
+	}
 	d, err := s.decideApply(ctx, st, a, true)
 	all := d.Result
 	if err != nil {
@@ -122,6 +127,14 @@ func (s *Service) validateApply(ctx context.Context, st *inventory.State, a appl
 	unreported := *found // WarnAll reports some conflicts only once
 	found.WarnAll(all.responses)
 	return all, &unreported, s.checkProjects(ctx, st, settings, all.pools)
+}
+
+// checkPoolCount rejects a request with more pools than a cluster may have, before any of them is planned.
+func (s *Service) checkPoolCount(st *inventory.State, pools []string) error {
+	if len(pools) <= inventory.MaxPools {
+		return nil
+	}
+	return s.Store.CheckCapacity(st, lists.Map(pools, func(name string) inventory.Op { return inventory.Op{Key: s.Store.Keys.Pool(name)} }))
 }
 
 // applyPlan is the result of an applyRequest.
@@ -260,11 +273,12 @@ func (s *Service) decideApply(ctx context.Context, st *inventory.State, a applyR
 	if dryRun {
 		forecasts = s.Forecaster.PerPool(st, &d.Txn, plan.pools)
 	}
+	planned := plannedState{plan.pools, conflict.StateAfter(st, settings, plan.pools)}
 	for i, next := range plan.pools {
 		p := st.Pools.Get(next.Name)
 		response, event := edit.DescribeChange(st, p, next)
 		response.Pool.Warnings = append(warning.ForPoolChange(st, settings, p, next), a.pools[i].Result.Warnings...)
-		if err := s.warnOfFile(ctx, st, a.pools[i], next, plan.pools, response); err != nil {
+		if err := s.warnOfFile(ctx, st, a.pools[i], next, planned, response); err != nil {
 			return d, err
 		}
 		response.Notes = append(response.Notes, warning.NoteKeptMaintenance(next)...)
@@ -278,7 +292,7 @@ func (s *Service) decideApply(ctx context.Context, st *inventory.State, a applyR
 		}
 		m := &pb.ApplyResponse{PreviousEtag: api.NoPool, Object: &pb.ApplyResponse_Pool{Pool: response}}
 		if p != nil {
-			m.PreviousEtag = api.PoolETag(st.Meta, p)
+			m.PreviousEtag = s.Views.ETag(st, p)
 		}
 		if dryRun {
 			response.Forecast = forecasts[i]
@@ -294,6 +308,9 @@ func (s *Service) decideApply(ctx context.Context, st *inventory.State, a applyR
 
 // planPool adds a pool to a transaction, if the caller may make that change. Only admins create pools.
 func (s *Service) planPool(ctx context.Context, st *inventory.State, w *edit.PoolRequest, tx *inventory.Txn) (*inventory.Pool, error) {
+	if err := ctx.Err(); err != nil { // an Apply that has begun has a context of its own
+		return nil, err
+	}
 	identity, before := auth.FromContext(ctx), st.Pools.Get(w.Spec.Name)
 	if before == nil && identity.AllowApply {
 		return nil, apierror.PoolNotFound(w.Spec.Name)

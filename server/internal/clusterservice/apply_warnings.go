@@ -3,7 +3,6 @@ package clusterservice
 import (
 	"context"
 
-	"github.com/doproxy/doproxy/internal/model/conflict"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 	"github.com/doproxy/doproxy/server/auth"
@@ -12,10 +11,16 @@ import (
 	"github.com/doproxy/doproxy/server/internal/warning"
 )
 
+// plannedState has the pools of one transaction, and the conflict.StateAfter them.
+type plannedState struct {
+	pools []*inventory.Pool
+	state *inventory.State
+}
+
 // warnOfFile adds the warnings and notes of a whole pool: what it undoes, and what has no effect. A deploy gets only the latter, and
 // only for what it causes. planned are all pools of the transaction.
 func (s *Service) warnOfFile(ctx context.Context, st *inventory.State, w *edit.PoolRequest, next *inventory.Pool,
-	planned []*inventory.Pool, response *pb.PoolChange,
+	planned plannedState, response *pb.PoolChange,
 ) error {
 	before, caller := st.Pools.Get(next.Name), auth.FromContext(ctx).Name
 	add := func(found []*pb.PoolWarning) { response.Pool.Warnings = append(response.Pool.Warnings, found...) }
@@ -30,8 +35,8 @@ func (s *Service) warnOfFile(ctx context.Context, st *inventory.State, w *edit.P
 	}
 	add(warning.ForPlainSecrets(before, next))
 	add(warning.ForEndedMaintenance(caller, before, next))
-	add(warning.ForRisks(conflict.StateAfter(st, w.Settings, planned), next))
-	response.Notes = append(response.Notes, warning.NoteHeldRedirect(st, next, planned)...)
+	add(warning.ForRisks(planned.state, next))
+	response.Notes = append(response.Notes, warning.NoteHeldRedirect(planned.state.Pools, next)...)
 	if !w.HasDesired() {
 		add(warning.ForLowerMin(before, next, func() inventory.MicroDollars { return view.SteadyCost(st, next) }))
 	}
@@ -39,7 +44,7 @@ func (s *Service) warnOfFile(ctx context.Context, st *inventory.State, w *edit.P
 		return nil
 	}
 
-	for _, predecessor := range warning.FindPredecessors(st, next, planned) {
+	for _, predecessor := range warning.FindPredecessors(st, next, planned.pools) {
 		withdrawn, err := s.Editor.FindWithdrawnSecrets(ctx, st, predecessor, w.Spec.Template.Container)
 		if err != nil {
 			return err

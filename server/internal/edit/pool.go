@@ -130,10 +130,11 @@ func (w *PoolRequest) withSecretsOf(ctx context.Context, meta *inventory.Meta, p
 
 // DescribeChange returns the difference between p, which is nil for a new pool, and next. The event is nil if nothing changes.
 func DescribeChange(st *inventory.State, p, next *inventory.Pool) (*pb.PoolChange, *inventory.Event) {
-	c := &pb.PoolChange{Pool: view.PoolSummary(st, next), Created: p == nil, Changes: api.PoolChanges(st.Meta, p, next)}
+	c := &pb.PoolChange{Pool: view.PoolSummary(st, next), Created: p == nil}
 	if p != nil && reflect.DeepEqual(p, next) {
 		return c, nil
 	}
+	c.Changes = api.PoolChanges(st.Meta, p, next)
 	if p != nil && !p.Template.IsEquivalent(&next.Template) {
 		c.Generation = inventory.NextGeneration(st, p)
 	}
@@ -214,7 +215,8 @@ func (e *Editor) updatePool(ctx context.Context, st *inventory.State, p *invento
 	if w.AtOnce {
 		unblockRoutes(st, next)
 	}
-	if have := api.PoolETag(st.Meta, p); w.ETag != "" && w.ETag != have {
+	if w.ETag != "" && w.ETag != api.PoolETag(st.Meta, p) {
+		have := api.PoolETag(st.Meta, p)
 		if !w.OrSame || api.PoolETag(st.Meta, next) != have {
 			return nil, apierror.PoolChanged(p.Name, w.ETag, have)
 		}

@@ -14,11 +14,11 @@ import (
 )
 
 // poolProgress returns a pool's progress toward its desired size, and the droplets that it waits for.
-func poolProgress(st *inventory.State, p *inventory.Pool, kind string) *pb.Progress {
+func poolProgress(views *view.Builder, st *inventory.State, p *inventory.Pool, kind string) *pb.Progress {
 	reports := api.ReportsOf(st, nil)
 	conditions := poolConditions(st, p)
 	m := &pb.Progress{
-		Pool: view.PoolSummary(st, p), Total: int32(progress.AwaitedSize(st, p)), NodesLive: int32(len(reports.Nodes)),
+		Pool: views.Summary(st, p), Total: int32(progress.AwaitedSize(st, p)), NodesLive: int32(len(reports.Nodes)),
 		Conditions: api.ConditionsToProto(condition.DelayingFirst(conditions, kind)),
 	}
 	m.Pool.StartFailure = view.StartFailure(st, p)

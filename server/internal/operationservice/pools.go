@@ -35,7 +35,7 @@ func (w *sizeWait) evaluate(st *inventory.State, _ status, now time.Time) status
 
 // observe returns a pool's progress, and remembers whether it has ever been incomplete.
 func (w *sizeWait) observe(st *inventory.State, p *inventory.Pool, kind string) *pb.Progress {
-	progress := poolProgress(st, p, kind)
+	progress := poolProgress(w.service.Views, st, p, kind)
 	w.hadToWait = w.hadToWait || !progress.Done
 	return progress
 }

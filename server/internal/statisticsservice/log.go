@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -19,6 +18,7 @@ import (
 	"github.com/doproxy/doproxy/haproxy"
 	"github.com/doproxy/doproxy/internal/model/accesslog"
 	"github.com/doproxy/doproxy/internal/model/idn"
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 	"github.com/doproxy/doproxy/internal/traffic"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
@@ -63,8 +63,8 @@ func (s *Service) GetAccessLog(ctx context.Context, req *pb.GetAccessLogRequest)
 }
 
 var (
-	hostPattern = regexp.MustCompile(`^((\*\.)?[\w.-]{1,128}|\[[\da-f:.]{2,45}])$`)
-	statusList  = regexp.MustCompile(`^[1-5](\d\d|xx)(,[1-5](\d\d|xx)){0,19}$`)
+	hostPattern = lazyregexp.New(`^((\*\.)?[\w.-]{1,128}|\[[\da-f:.]{2,45}])$`)
+	statusList  = lazyregexp.New(`^[1-5](\d\d|xx)(,[1-5](\d\d|xx)){0,19}$`)
 )
 
 func parseLogRequest(req *pb.GetAccessLogRequest) (traffic.LogRequest, error) {

@@ -19,42 +19,48 @@ import (
 
 // Builder builds the messages that need cached hashes. The zero value is ready for concurrent use.
 type Builder struct {
-	etags  poolETags
+	pools  hashedPools
 	hashes templateHashes
 }
 
-// poolETags caches etags and redacted templates, so that each status and list does not hash the user data again.
-type poolETags struct {
+// hashedPools caches api.HashedPool, so that each status and list does not convert and hash every pool again.
+type hashedPools struct {
 	mu    sync.Mutex
-	known map[string]knownETag // by pool
+	known map[string]hashedPool // by pool
 }
 
-type knownETag struct {
-	pool     *inventory.Pool // immutable
-	meta     *inventory.Meta // immutable
-	etag     string
-	template *pb.Template // with hashes in place of user data; callers must not change it
+type hashedPool struct {
+	pool    *inventory.Pool // immutable
+	meta    *inventory.Meta // immutable
+	message *pb.Pool        // callers must not change it
 }
 
-func (e *poolETags) of(st *inventory.State, p *inventory.Pool) knownETag {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if k := e.known[p.Name]; k.pool == p && k.meta == st.Meta {
-		return k
+func (h *hashedPools) of(st *inventory.State, p *inventory.Pool) *pb.Pool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if k := h.known[p.Name]; k.pool == p && k.meta == st.Meta {
+		return k.message
 	}
-	if e.known == nil || len(e.known) > st.Pools.Len() { // some were deleted
-		e.known = map[string]knownETag{}
+	if h.known == nil || len(h.known) > inventory.MaxPools { // some were deleted
+		h.known = map[string]hashedPool{}
 	}
-	e.known[p.Name] = knownETag{p, st.Meta, api.PoolETag(st.Meta, p), api.TemplateToProto(st.Meta, p.Template, false)}
-	return e.known[p.Name]
+	h.known[p.Name] = hashedPool{p, st.Meta, api.HashedPool(st.Meta, p, api.PoolETag(st.Meta, p))}
+	return h.known[p.Name].message
+}
+
+// ETag returns api.PoolETag for a stored pool.
+func (b *Builder) ETag(st *inventory.State, p *inventory.Pool) string {
+	return b.pools.of(st, p).GetEtag()
+}
+
+// Summary returns PoolSummary for a stored pool.
+func (b *Builder) Summary(st *inventory.State, p *inventory.Pool) *pb.Pool {
+	return withDroplets(proto.CloneOf(b.pools.of(st, p)), st, p)
 }
 
 // ListedPool returns a pool as status and lists show it.
 func (b *Builder) ListedPool(st *inventory.State, p *inventory.Pool) *pb.Pool {
-	known, bare := b.etags.of(st, p), *p
-	bare.Template = p.Template.WithUserData(func(string) string { return "" })
-	m := api.PoolSummary(st.Meta, &bare, st.PoolServers(p.Name), known.etag)
-	m.Template = proto.CloneOf(known.template)
+	m := api.WithPoolStatus(proto.CloneOf(b.pools.of(st, p)), p, st.PoolServers(p.Name))
 	b.SetStatus(m, st, p)
 	return m
 }
@@ -93,7 +99,11 @@ func TrafficProblem(st *inventory.State, p *inventory.Pool) *pb.Condition {
 
 // PoolSummary returns a pool as responses to changes show it. p need not be in st.
 func PoolSummary(st *inventory.State, p *inventory.Pool) *pb.Pool {
-	m := api.PoolSummary(st.Meta, p, st.PoolServers(p.Name), api.PoolETag(st.Meta, p))
+	return withDroplets(api.HashedPool(st.Meta, p, api.PoolETag(st.Meta, p)), st, p)
+}
+
+func withDroplets(m *pb.Pool, st *inventory.State, p *inventory.Pool) *pb.Pool {
+	m = api.WithPoolStatus(m, p, st.PoolServers(p.Name))
 	SetKept(m, st, p)
 	SetHeldGeneration(m, st, p)
 	return m

@@ -10,12 +10,8 @@ import (
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
-// NoteHeldRedirect says that the new redirect of a renamed pool waits. planned are all pools of the transaction.
-func NoteHeldRedirect(st *inventory.State, next *inventory.Pool, planned []*inventory.Pool) []string {
-	pools := st.Pools
-	for _, p := range planned {
-		pools.Set(p.Name, p)
-	}
+// NoteHeldRedirect says that the new redirect of a renamed pool waits. pools are those after the transaction.
+func NoteHeldRedirect(pools inventory.Pools, next *inventory.Pool) []string {
 	if !rename.IsHeld(pools, next) {
 		return nil
 	}

@@ -5,15 +5,15 @@ import (
 	"errors"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/doproxy/doproxy/fleet/autoscale"
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 // bindable matches App Platform's reference to another component, such as ${db.DATABASE_URL}.
-var bindable = regexp.MustCompile(`\$\{[\w-]+\.[A-Z_]+\}`)
+var bindable = lazyregexp.New(`\$\{[\w-]+\.[A-Z_]+\}`)
 
 // readAppPlatform reads an app spec. See https://docs.digitalocean.com/products/app-platform/reference/app-spec/.
 func (r *reader) readAppPlatform(text string) error {

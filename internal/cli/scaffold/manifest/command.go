@@ -1,13 +1,13 @@
 package manifest
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
 	"mvdan.cc/sh/v3/syntax"
 
 	"github.com/doproxy/doproxy/internal/model/conflict"
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 	"github.com/doproxy/doproxy/internal/model/lists"
 )
 
@@ -59,12 +59,12 @@ func (c Command) After(words []string) []string {
 }
 
 var (
-	plainWord      = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
-	startsShell    = regexp.MustCompile(`^(\S*/)?(ba|da|a)?sh\s+(-\w+\s+)*-\w*c\s+["']`)
-	bashCommand    = regexp.MustCompile(`(^|[;&|(\n]|\b(if|then|while|until|do))\s*(source|\[\[)\s`)
-	bashOption     = regexp.MustCompile(`^wait -n\b|^set .*\bpipefail\b`)
-	escape         = regexp.MustCompile(`\\(.)`)
-	escapeInQuotes = regexp.MustCompile("\\\\([$`\"\\\\])")
+	plainWord      = lazyregexp.New(`^[\w@%+=:,./-]+$`)
+	startsShell    = lazyregexp.New(`^(\S*/)?(ba|da|a)?sh\s+(-\w+\s+)*-\w*c\s+["']`)
+	bashCommand    = lazyregexp.New(`(^|[;&|(\n]|\b(if|then|while|until|do))\s*(source|\[\[)\s`)
+	bashOption     = lazyregexp.New(`^wait -n\b|^set .*\bpipefail\b`)
+	escape         = lazyregexp.New(`\\(.)`)
+	escapeInQuotes = lazyregexp.New("\\\\([$`\"\\\\])")
 )
 
 // Quote returns a text as one word for a shell.

@@ -4,17 +4,17 @@ import (
 	"cmp"
 	"errors"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 	"github.com/doproxy/doproxy/inventory/secret"
 )
 
 var (
-	webName = regexp.MustCompile(`(^|[-_])(web|app|api|server|backend)$`)
+	webName = lazyregexp.New(`(^|[-_])(web|app|api|server|backend)$`)
 	// supportImage matches proxies and development tools.
-	supportImage = regexp.MustCompile(`nginx|traefik|caddy|haproxy|` +
+	supportImage = lazyregexp.New(`nginx|traefik|caddy|haproxy|` +
 		`adminer|pgadmin|myadmin|mail(hog|pit|catcher|dev)|minio|memcached|rabbitmq`)
 )
 

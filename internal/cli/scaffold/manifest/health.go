@@ -2,9 +2,9 @@ package manifest
 
 import (
 	"cmp"
-	"regexp"
 	"strings"
 
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -22,9 +22,9 @@ const (
 )
 
 var (
-	localURL = regexp.MustCompile(localAddress + `(/[^` + urlEnd + `]*)`)
+	localURL = lazyregexp.New(localAddress + `(/[^` + urlEnd + `]*)`)
 	// localOrigin matches a URL without a path. Only its scheme tells it from the host of another protocol.
-	localOrigin = regexp.MustCompile(`(http://` + localAddress + `)($|[` + urlEnd + `])`)
+	localOrigin = lazyregexp.New(`(http://` + localAddress + `)($|[` + urlEnd + `])`)
 )
 
 // ParseHealthCommand returns the port and the path of the local URL that a command requests, or zeros if a pool cannot use it.

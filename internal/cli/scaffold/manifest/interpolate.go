@@ -2,12 +2,13 @@ package manifest
 
 import (
 	"cmp"
-	"regexp"
 	"strings"
+
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 // composeReference matches $$, $NAME, and ${NAME} with an optional operator and operand. The operand may have two levels of references.
-var composeReference = regexp.MustCompile(`\$(?:\$|([A-Za-z_]\w*)|\{(\w+)(?::?([-?+])((?:[^{}]|\{(?:[^{}]|\{[^{}]*\})*\})*))?\})`)
+var composeReference = lazyregexp.New(`\$(?:\$|([A-Za-z_]\w*)|\{(\w+)(?::?([-?+])((?:[^{}]|\{(?:[^{}]|\{[^{}]*\})*\})*))?\})`)
 
 const fixDefault = "its default was used: correct the pool file if .env or the environment has another value in production"
 

@@ -5,21 +5,22 @@ import (
 	"io/fs"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 // erbResult stands for the result of Ruby code, which is never run.
 const erbResult = "__ERB__"
 
 var (
-	erbTag     = regexp.MustCompile(`(?s)<%.*?%>`)
-	erbOwnLine = regexp.MustCompile(`(?m)^[ \t]*` + erbResult + `[ \t]*$`)
+	erbTag     = lazyregexp.New(`(?s)<%.*?%>`)
+	erbOwnLine = lazyregexp.New(`(?m)^[ \t]*` + erbResult + `[ \t]*$`)
 
-	erbBlockStart = regexp.MustCompile(`<%-?\s*((if|unless|case)\b|[^%]*\bdo\s*(\|[^%]*)?-?%>)`)
-	erbBlockEnd   = regexp.MustCompile(`\bend\s*-?%>`)
-	plainSetting  = regexp.MustCompile(`^(\s*[\w-]+: +)[\w"'/.].*`)
+	erbBlockStart = lazyregexp.New(`<%-?\s*((if|unless|case)\b|[^%]*\bdo\s*(\|[^%]*)?-?%>)`)
+	erbBlockEnd   = lazyregexp.New(`\bend\s*-?%>`)
+	plainSetting  = lazyregexp.New(`^(\s*[\w-]+: +)[\w"'/.].*`)
 )
 
 // parseERB parses YAML with embedded Ruby. hasLogic means that the code does more than fill in values.

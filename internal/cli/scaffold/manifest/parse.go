@@ -4,18 +4,19 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/BurntSushi/toml"
 	"go.yaml.in/yaml/v4"
+
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 // maxNodes bounds the expansion of aliases, which may form a cycle.
 const maxNodes = 100_000
 
-var errorLine = regexp.MustCompile(`\b(?:line |L)(\d+)`)
+var errorLine = lazyregexp.New(`\b(?:line |L)(\d+)`)
 
 // syntaxError keeps only the line of a parser's error, whose text may quote a secret.
 func syntaxError(language string, err error) error {

@@ -6,11 +6,12 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"regexp"
 	"strings"
+
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
-var processLine = regexp.MustCompile(`^([\w-]+)\s*:\s*(\S.*)$`)
+var processLine = lazyregexp.New(`^([\w-]+)\s*:\s*(\S.*)$`)
 
 // readProcfile reads Heroku's Procfile, and the app.json beside it. See https://devcenter.heroku.com/articles/procfile.
 func (r *reader) readProcfile(text string) error {

@@ -2,14 +2,15 @@ package manifest
 
 import (
 	"net"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 )
 
 // guardLabel matches the labels with which Traefik and Caddy can restrict access. Any middleware counts, because it may be defined in
 // another file, and its name does not tell what it does.
-var guardLabel = regexp.MustCompile(`(?i)^(traefik|caddy)[^=]*\.(middlewares|auth|(basic|forward)_?auth|whitelist|remote_ip|client_ip)\b`)
+var guardLabel = lazyregexp.New(`(?i)^(traefik|caddy)[^=]*\.(middlewares|auth|(basic|forward)_?auth|whitelist|remote_ip|client_ip)\b`)
 
 // keepProtected closes the main pool if these labels may restrict access to it, since labels are not converted.
 func (r *reader) keepProtected(labels *node) {

@@ -1,10 +1,10 @@
 package manifest
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 	"github.com/doproxy/doproxy/inventory/secret"
 )
 
@@ -14,28 +14,28 @@ const minRepeatedSecret = 7
 // Most formats do not mark secrets. These patterns are wider than those of package secret: a setting that is taken for a secret must be
 // typed again, but a secret that is missed ends up in version control.
 var (
-	secretName = regexp.MustCompile(`(?i)secret|passw|passphrase|credential|private|authorization|` +
+	secretName = lazyregexp.New(`(?i)secret|passw|passphrase|credential|private|authorization|` +
 		`(key|token|pass|pwd|salt|pepper|dsn|signature)s?($|[^a-z])|(^|[^a-z])(pw|auth|sig|pin|pat|jwt|cookie|license|webhook(_url)?)$`)
 	// settingName matches the names of settings about secrets, such as TOKEN_TTL.
-	settingName    = regexp.MustCompile(`(?i)[_-](file|path|dir|ttl|length|timeout|seconds|minutes|hours|days|enabled|feature)$`)
-	connectionName = regexp.MustCompile(`(?i)(database|db|postgres|mysql|mongo|redis|amqp|broker)_ur[li]$`)
-	flagValue      = regexp.MustCompile(`(?i)^(|true|false|yes|no|on|off|null|0|1)$`)
+	settingName    = lazyregexp.New(`(?i)[_-](file|path|dir|ttl|length|timeout|seconds|minutes|hours|days|enabled|feature)$`)
+	connectionName = lazyregexp.New(`(?i)(database|db|postgres|mysql|mongo|redis|amqp|broker)_ur[li]$`)
+	flagValue      = lazyregexp.New(`(?i)^(|true|false|yes|no|on|off|null|0|1)$`)
 
-	secretForm = regexp.MustCompile(`://[^\s/@]+@|[\w/]:[^\s/@][^\s@]*@\w|PRIVATE KEY|^EV\[|base64:|\$(2[aby]|apr1|argon2\w*)\$|` +
+	secretForm = lazyregexp.New(`://[^\s/@]+@|[\w/]:[^\s/@][^\s@]*@\w|PRIVATE KEY|^EV\[|base64:|\$(2[aby]|apr1|argon2\w*)\$|` +
 		`\b([sr]k_(live|test)_|sk-\w{3}|gh[pousr]_|github_pat_|glpat-|xox[a-z]-|AKIA|eyJ)|[0-9a-f]{8}(-[0-9a-f]{4}){3}-`)
-	passwordOption = regexp.MustCompile(`\b(mysql|mariadb)\w* (.* )?-p\S|\b(redis-cli (.* )?-a|(sshpass|mongo\w*) (.* )?-p) +[^\s-]|` +
+	passwordOption = lazyregexp.New(`\b(mysql|mariadb)\w* (.* )?-p\S|\b(redis-cli (.* )?-a|(sshpass|mongo\w*) (.* )?-p) +[^\s-]|` +
 		` (-u|--user)[ =]?\S+:\S|Bearer +\S`)
 	// namedValues match NAME=value, "name": value and --name value.
-	namedValues = []*regexp.Regexp{
-		regexp.MustCompile(`([\w-]+) *=[ "']*([^\s"'&;,?=]*)`),
-		regexp.MustCompile(`=["']?([\w-]+)=["']?([^\s"'&;,]*)`),
-		regexp.MustCompile(`([\w-]+)(?:["']:|: )[ "']*([^\s"',{]*)`),
-		regexp.MustCompile(`\s--?([\w-]+) +["']?([^\s"'-][^\s"']*)`),
-		regexp.MustCompile(`\$\{(\w+):?[-=]([^}]*)`),
+	namedValues = []*lazyregexp.Regexp{
+		lazyregexp.New(`([\w-]+) *=[ "']*([^\s"'&;,?=]*)`),
+		lazyregexp.New(`=["']?([\w-]+)=["']?([^\s"'&;,]*)`),
+		lazyregexp.New(`([\w-]+)(?:["']:|: )[ "']*([^\s"',{]*)`),
+		lazyregexp.New(`\s--?([\w-]+) +["']?([^\s"'-][^\s"']*)`),
+		lazyregexp.New(`\$\{(\w+):?[-=]([^}]*)`),
 	}
 	// reference matches a variable, which has no secret in it.
-	reference = regexp.MustCompile(`"?\$([A-Z_][A-Z0-9_]*\b|\{\w+\})"?`)
-	longWord  = regexp.MustCompile(`[A-Za-z0-9+]{20,}`)
+	reference = lazyregexp.New(`"?\$([A-Z_][A-Z0-9_]*\b|\{\w+\})"?`)
+	longWord  = lazyregexp.New(`[A-Za-z0-9+]{20,}`)
 )
 
 func isSecretName(name string) bool {

@@ -1,17 +1,17 @@
 package manifest
 
-import "regexp"
+import "github.com/doproxy/doproxy/internal/model/lazyregexp"
 
 // Procfiles and Compose files list one-off tasks beside workers. A worker is restarted whenever it exits, so a process becomes one only
 // if something shows that it keeps running.
 var (
-	migrationName = regexp.MustCompile(`migrat|^release$`)
-	oneOffName    = regexp.MustCompile(`^(console|shell|rake|tests?|seed|setup|postdeploy)$`)
-	workerWord    = regexp.MustCompile(`(?i)worker|celery|sidekiq|resque|horizon|dramatiq|huey|qcluster|consume|` +
+	migrationName = lazyregexp.New(`migrat|^release$`)
+	oneOffName    = lazyregexp.New(`^(console|shell|rake|tests?|seed|setup|postdeploy)$`)
+	workerWord    = lazyregexp.New(`(?i)worker|celery|sidekiq|resque|horizon|dramatiq|huey|qcluster|consume|` +
 		`(\b|_)(work|queues?|jobs?|clock|scheduler|beat|cron|listener|daemon|bot)(\b|_)`)
-	destructiveWord = regexp.MustCompile(`(?i)(\b|_)(down|downgrade|rollback|revert|undo|redo|reset|drop|(re)?fresh|purge|clear|flush)(\b|_)`)
+	destructiveWord = lazyregexp.New(`(?i)(\b|_)(down|downgrade|rollback|revert|undo|redo|reset|drop|(re)?fresh|purge|clear|flush)(\b|_)`)
 	// reloadTask matches the frameworks' tasks that replace a database's tables or rows.
-	reloadTask = regexp.MustCompile(`(?i)(fixtures|schema|structure):load|db:setup|loaddata|data-loss|flyway.* clean\b|` +
+	reloadTask = lazyregexp.New(`(?i)(fixtures|schema|structure):load|db:setup|loaddata|data-loss|flyway.* clean\b|` +
 		`VERSION=0\b|migrate \w+ zero\b|prisma migrate dev\b|` +
 		`(\b|_)(wipe|truncate|replant|recreate|dropall|dropdb)(\b|_)`)
 )

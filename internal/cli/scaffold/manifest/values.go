@@ -3,12 +3,12 @@ package manifest
 import (
 	"net/netip"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/doproxy/doproxy/internal/container/registry"
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 	"github.com/doproxy/doproxy/inventory"
 )
 
@@ -32,7 +32,7 @@ func CheckDomain(domain string) string {
 }
 
 // datastore matches the images, programs and add-ons of databases and queues.
-var datastore = regexp.MustCompile(`postgres|postgis|pgvector|timescale|mysql|mariadb|mssql|azure-sql|` +
+var datastore = lazyregexp.New(`postgres|postgis|pgvector|timescale|mysql|mariadb|mssql|azure-sql|` +
 	`mongo|redis|valkey|kafka|opensearch|elasticsearch`)
 
 // fixForService says how to replace a service that is not the application.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/doproxy/doproxy/internal/model/lazyregexp"
 	"github.com/doproxy/doproxy/internal/model/lists"
 	"github.com/doproxy/doproxy/inventory"
 )
@@ -92,9 +93,9 @@ func (m *Manifest) NoteHostsIn(what, line string) {
 const fixAddress = "names a host of the old deployment: change it"
 
 var (
-	hostVariable = regexp.MustCompile(`(?i)host|server|addr`)
-	platformHost = regexp.MustCompile(`\.(fly\.dev|flycast|internal|herokuapp\.com|ondigitalocean\.app)\b`)
-	localHost    = regexp.MustCompile(`(//|@)(localhost|127\.0\.0\.1)($|[:/])`)
+	hostVariable = lazyregexp.New(`(?i)host|server|addr`)
+	platformHost = lazyregexp.New(`\.(fly\.dev|flycast|internal|herokuapp\.com|ondigitalocean\.app)\b`)
+	localHost    = lazyregexp.New(`(//|@)(localhost|127\.0\.0\.1)($|[:/])`)
 )
 
 // sortVariables divides the main process's variables into Env, Secrets and notes.
