@@ -21,7 +21,7 @@ func TestInputPastALimit(t *testing.T) {
 		"entries":            {"name: a\nbackend:\n  rules:\n" + strings.Repeat("  - {}\n", maxEntries+1), "no list may have"},
 		"unknown keys":       {"name: a\n" + numbered("k%d: v\n", 12_000), "more than 50 errors"},
 		"broken documents":   {strings.Repeat("---\n- a\n", 5000), "more than 50 errors"},
-		"bytes":              {"name: a\n" + strings.Repeat("#\n", maxPoolFile/2), "the limit is 4 MiB"},
+		"bytes":              {"name: a\n" + strings.Repeat("#\n", maxPoolFile/2), "the limit is 2 MiB"},
 	} {
 		_, err := ParseDocument("pools.yml", []byte(x.text))
 		got := fmt.Sprint(err)

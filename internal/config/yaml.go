@@ -16,8 +16,8 @@ import (
 const (
 	// MaxFile is the most bytes that a backup may have. Most of a large one is user data and certificates, which parse cheaply.
 	MaxFile = 128 << 20
-	// maxPoolFile is the limit of any other file. The parser needs up to 200 times a file's size.
-	maxPoolFile = 4 << 20
+	// maxPoolFile is the limit of any other file. The parser needs up to 300 times a file's size.
+	maxPoolFile = 2 << 20
 )
 
 // sizeError returns why a file is too large, or "".

@@ -151,6 +151,7 @@ func (r *breadth) grow(pools int) {
 	r.idleShare = r.cpuDuring(idle, func() {})[0].Seconds() / idle.Seconds()
 	r.record("Idle agent, per second", 1000*r.idleShare)
 	r.record("Idle agent, resident MB", residentMB(r.Nodes[0].PID))
+	r.record("The same without the program's file", memoryMB(r.Nodes[0].PID, "RssAnon"))
 }
 
 // measure returns the mean CPU time of a row in milliseconds, after one run that fills caches.

@@ -66,10 +66,12 @@ func (w *webSocket) isOpen() bool {
 }
 
 // residentMB returns the memory of a process, including shared pages, or 0 if it has exited.
-func residentMB(pid int) float64 {
+func residentMB(pid int) float64 { return memoryMB(pid, "VmRSS") }
+
+func memoryMB(pid int, kind string) float64 {
 	var kib float64
 	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	_, rest, _ := strings.Cut(string(status), "VmRSS:")
+	_, rest, _ := strings.Cut(string(status), kind+":")
 	fmt.Sscan(rest, &kib)
 	return kib * 1024 / 1e6
 }

@@ -107,7 +107,7 @@ func applyFile(s *session.Session, opts *applyOptions) error {
 	if err != nil {
 		return err
 	}
-	return s.Show(done.json(opts.dryRun), "")
+	return done.showJSON(s, opts.dryRun)
 }
 
 // newFileApply checks the flags, and turns the file into requests.

@@ -125,7 +125,7 @@ func sendDeploy(s *session.Session, pool string, container *doproxyv1.Container,
 		}
 		printSites(s, done)
 	}
-	return s.Show(done.json(opts.dryRun), "")
+	return done.showJSON(s, opts.dryRun)
 }
 
 // readCredentials returns nil if the flags give none.

@@ -95,7 +95,7 @@ func restoreFile(s *session.Session, opts *restoreOptions) error {
 	if err != nil {
 		return err
 	}
-	return cmp.Or(s.Show(done.json(opts.dryRun), ""), r.incompleteError())
+	return cmp.Or(done.showJSON(s, opts.dryRun), r.incompleteError())
 }
 
 // newFileRestore checks the flags, and turns the backup into requests.

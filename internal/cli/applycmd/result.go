@@ -6,6 +6,7 @@ import (
 
 	"github.com/doproxy/doproxy/internal/change"
 	"github.com/doproxy/doproxy/internal/cli/output"
+	"github.com/doproxy/doproxy/internal/cli/session"
 	doproxyv1 "github.com/doproxy/doproxy/proto/doproxy/v1"
 )
 
@@ -55,11 +56,15 @@ func (a applyResult) isDisruptive() bool {
 		})
 }
 
-func (a applyResult) json(dryRun bool) any {
-	return struct {
+// showJSON prints the result if the output is JSON. Otherwise it has been shown already.
+func (a applyResult) showJSON(s *session.Session, dryRun bool) error {
+	if s.Format != "json" {
+		return nil
+	}
+	return output.WriteJSON(s.Out, struct {
 		DryRun   bool `json:"dry_run"`
 		Applied  any  `json:"applied"`
 		Settings any  `json:"settings"`
 		Evidence any  `json:"evidence"`
-	}{dryRun, output.ProtoList(a.pools), output.OrNull(a.settings), output.ProtoList(*cmp.Or(a.evidence, new([]*doproxyv1.Evidence)))}
+	}{dryRun, output.ProtoList(a.pools), output.OrNull(a.settings), output.ProtoList(*cmp.Or(a.evidence, new([]*doproxyv1.Evidence)))})
 }

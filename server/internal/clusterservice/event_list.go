@@ -1,6 +1,7 @@
 package clusterservice
 
 import (
+	"bytes"
 	"context"
 	"iter"
 	"slices"
@@ -42,7 +43,7 @@ func (s *Service) ListEvents(ctx context.Context, req *pb.ListEventsRequest) (*p
 	if req.GetFilter() == nil {
 		rest, err = s.recentEvents(ctx, st, from)
 	} else {
-		rest, err = s.searchEvents(ctx, wanted, from)
+		rest, err = s.searchEvents(ctx, wanted, api.ID(req.GetFilter().GetPool()), from)
 	}
 	if err != nil {
 		return nil, err
@@ -73,7 +74,8 @@ func itemsAfter[T any](all []T, id func(T) string, from eventPosition) []T {
 }
 
 // searchEvents returns the stored events that match. It decodes none before the position, and none that its caller does not reach.
-func (s *Service) searchEvents(ctx context.Context, wanted func(inventory.Event) bool, from eventPosition) (
+// name is a text that every match has in its record, or "".
+func (s *Service) searchEvents(ctx context.Context, wanted func(inventory.Event) bool, name string, from eventPosition) (
 	iter.Seq[inventory.Event], error,
 ) {
 	prefix := s.Store.Keys.Event("")
@@ -87,6 +89,7 @@ func (s *Service) searchEvents(ctx context.Context, wanted func(inventory.Event)
 	}
 
 	rest := itemsAfter(stored.KVs, func(kv inventory.KV) string { return kv.Key[len(prefix):] }, from)
+	rest = slices.DeleteFunc(rest, func(kv inventory.KV) bool { return !bytes.Contains(kv.Value, []byte(name)) })
 	return func(yield func(inventory.Event) bool) {
 		for e := range inventory.DecodeEvents(s.Store.Keys, rest) {
 			if wanted(e) && !yield(e) {
@@ -114,7 +117,7 @@ func (s *Service) newestEvents(ctx context.Context, n int) (events []inventory.E
 	if err != nil {
 		return nil, err
 	}
-	found, err := s.searchEvents(ctx, wanted, eventPosition{isNewestFirst: true})
+	found, err := s.searchEvents(ctx, wanted, "", eventPosition{isNewestFirst: true})
 	if err != nil {
 		return nil, err
 	}

@@ -191,11 +191,26 @@ func (s *Service) ListOperations(ctx context.Context, req *pb.ListOperationsRequ
 	return res, nil
 }
 
-// appliedPools returns the pools for which watching the apply operation would succeed immediately.
+// candidateKinds returns the operations of which a pool lists the first that is in progress.
+func (s *Service) candidateKinds(st *inventory.State, p *inventory.Pool, now time.Time) []string {
+	switch {
+	case p.Rebalance != nil:
+		return []string{api.OperationRebalance}
+	case s.isApplied(st, p, now): // that includes its size
+		return nil
+	}
+	return []string{api.OperationSize, api.OperationApply}
+}
+
+// isApplied reports whether watching a pool's apply operation would succeed immediately.
+func (s *Service) isApplied(st *inventory.State, p *inventory.Pool, now time.Time) bool {
+	m, _, err := s.applyWaits(change.Step{Pool: p.Name}).progress(st, now)
+	return err == nil && m.GetState() == pb.Operation_STATE_SUCCEEDED
+}
+
 func (s *Service) appliedPools(st *inventory.State, now time.Time) (names []string) {
 	for _, p := range st.SortedPools() {
-		m, _, err := s.applyWaits(change.Step{Pool: p.Name}).progress(st, now)
-		if err == nil && m.GetState() == pb.Operation_STATE_SUCCEEDED {
+		if s.isApplied(st, p, now) {
 			names = append(names, api.PoolName(p.Name))
 		}
 	}
@@ -217,11 +232,7 @@ func (s *Service) operations(st *inventory.State, now time.Time) (all []*pb.Oper
 		if r := st.Rollouts.Get(p.Name); release.IsInProgress(r) {
 			add(waits{s.newRolloutWait(p.Name, 0, untilSize)}, "pools", p.Name, api.OperationRollout)
 		}
-		kinds := []string{api.OperationSize, api.OperationApply} // the second includes the first
-		if p.Rebalance != nil {
-			kinds = []string{api.OperationRebalance}
-		}
-		for _, kind := range kinds {
+		for _, kind := range s.candidateKinds(st, p, now) {
 			if add(s.parsePoolOperation(p.Name, kind), "pools", p.Name, kind) {
 				break
 			}
