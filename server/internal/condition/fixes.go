@@ -44,8 +44,7 @@ func ForIncidents(st *inventory.State, local []inventory.Condition, now time.Tim
 	causes := releaseCauses(st, shown)
 	effects := newImpact(st, all, func(string) bool { return true }, now)
 	for i, c := range shown {
-		effects.lead(c)
-		all[i].Message = c.GetMessage()
+		all[i].Message = effects.lead(c)
 		all[i].Detail = "" // a page names no pool elsewhere
 		source := all[i]
 		if isFixedByCause(st, c, causes) {

@@ -39,10 +39,10 @@ func newImpact(st *inventory.State, problems []inventory.Condition, mayName func
 	return m
 }
 
-// lead begins a condition's message with a sentence on what clients get, if it needs one.
-func (m *impact) lead(c *pb.Condition) {
+// lead begins a condition's message with a sentence on what clients get, if it needs one. It returns the message.
+func (m *impact) lead(c *pb.Condition) string {
 	if !condition.Of(c.GetType()).Paging.AddsImpact {
-		return
+		return c.GetMessage()
 	}
 	var effect string
 	if p := m.st.Pools.Get(api.ID(c.GetPool())); p != nil {
@@ -52,6 +52,7 @@ func (m *impact) lead(c *pb.Condition) {
 	}
 	c.Message = prose.Sentences(effect, cmp.Or(c.GetDetail(), c.GetMessage()))
 	c.Detail = ""
+	return c.GetMessage()
 }
 
 // hasOwnProblem reports whether another problem says what the clients of a condition's pool get.
