@@ -1,6 +1,7 @@
 package web_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -98,6 +99,7 @@ func TestCardStartsWithItsOpenIncident(t *testing.T) {
 			list.Events = append(list.Events, &pb.Event{Type: kind, Pool: c.pool,
 				Parameters: map[string]string{"key": "k", "condition": c.condition, "since": stamp(90 * time.Second)}})
 		}
+		slices.Reverse(list.Events) // as the page asks
 		s.api.answers["ListEvents"] = list
 
 		if diff := cmp.Diff([]string{stamp(c.want)}, matches(s.get("/"), `Started <time datetime="([^"]*)"`)); diff != "" {

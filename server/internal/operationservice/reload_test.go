@@ -7,7 +7,6 @@ import (
 	"github.com/doproxy/doproxy/api"
 	"github.com/doproxy/doproxy/inventory"
 	pb "github.com/doproxy/doproxy/proto/doproxy/v1"
-	"github.com/doproxy/doproxy/server/internal/txn"
 )
 
 // TestDropletsKeepServingDuringReload also checks that the wait goes on, because only a health check proves a droplet.
@@ -22,7 +21,7 @@ func TestDropletsKeepServingDuringReload(t *testing.T) {
 		st.Nodes.Get("lb-1").Servers = map[string]inventory.ServerState{"web-0": unchecked, "web-1": unchecked}
 		change(st)
 
-		m, _, err := (&Service{Store: &txn.Store{}}).parsePoolOperation("web", api.OperationSize).progress(st, moment)
+		m, _, err := newService().parsePoolOperation("web", api.OperationSize).progress(st, moment)
 		if err != nil {
 			t.Fatal(err)
 		}
