@@ -19,7 +19,8 @@ import (
 
 var optionSeed = flag.Uint64("breadth.seed", 1, "the seed of BenchmarkOptionCost's networks")
 
-// optionCosts set an option of the first pool to n entries, none of which applies to the request. limit is the most that it takes.
+// optionCosts set an option of the first pool to n entries, none of which applies to the request. limit is the most that it takes,
+// except for headers, of which the benchmark's own server and client take fewer.
 var optionCosts = []struct {
 	name         string
 	usual, limit int
@@ -29,7 +30,8 @@ var optionCosts = []struct {
 		cfg.Backends[0].Options.Access = []inventory.AccessRule{{Deny: lists.Map(randomNetworks(n), netip.Prefix.String)}}
 	}},
 	{"allow", 5, 1000, func(cfg *haproxy.Config, n int) {
-		cfg.Backends[0].Options.Access = []inventory.AccessRule{{Allow: append(lists.Map(randomNetworks(n-1), netip.Prefix.String), "127.0.0.0/8")}}
+		allow := append(lists.Map(randomNetworks(n-1), netip.Prefix.String), "127.0.0.0/8")
+		cfg.Backends[0].Options.Access = []inventory.AccessRule{{Allow: allow}}
 	}},
 	{"trusted_proxies", 5, 100, func(cfg *haproxy.Config, n int) { cfg.TrustedProxies = randomNetworks(n) }},
 	{"rate_limit.exempt", 5, 100, func(cfg *haproxy.Config, n int) {
@@ -45,8 +47,8 @@ var optionCosts = []struct {
 			cfg.Backends[0].Options.Rules = append(cfg.Backends[0].Options.Rules, inventory.Rule{Path: fmt.Sprint("/private", i), Deny: true})
 		}
 	}},
-	{"request_headers", 2, 100, func(cfg *haproxy.Config, n int) { cfg.Backends[0].RequestHeaders = numberedHeaders(n) }},
-	{"response_headers", 2, 100, func(cfg *haproxy.Config, n int) { cfg.Backends[0].ResponseHeaders = numberedHeaders(n) }},
+	{"request_headers", 2, 20, func(cfg *haproxy.Config, n int) { cfg.Backends[0].RequestHeaders = numberedHeaders(n) }},
+	{"response_headers", 2, 20, func(cfg *haproxy.Config, n int) { cfg.Backends[0].ResponseHeaders = numberedHeaders(n) }},
 	{"sticky_cookie", 1, 1, func(cfg *haproxy.Config, _ int) { cfg.Backends[0].StickyCookie = "server" }},
 	{"request_id", 1, 1, func(cfg *haproxy.Config, _ int) { cfg.Backends[0].Options.RequestID = "X-Request-Id" }},
 	{"compression", 1, 1, func(cfg *haproxy.Config, _ int) { cfg.Backends[0].Options.Compression = true }},

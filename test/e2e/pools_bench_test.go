@@ -53,7 +53,6 @@ func BenchmarkManyPools(b *testing.B) {
 			}
 			add := func(host string) { entries[0] = strings.Replace(entries[0], "]}}", ", "+host+"]}}", 1) }
 			report("host", func(host string) { add(host); apply(entries[:1]) })
-			report("unchanged", func(string) { apply(entries) })
 			report("host-in-whole-file", func(host string) { add(host); apply(entries) })
 		})
 	}
