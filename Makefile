@@ -173,7 +173,7 @@ simulate-regressions: ## put bugs back that doproxy had, and name the seed that 
 .PHONY: bench
 bench: haproxy build bin/etcd bin/nginx ## the measurements that the documentation quotes
 	DOPROXY_BIN=$(CURDIR)/bin $(GO) test -run '^$$' -bench . -benchtime 1x -timeout 2h -v ./inventory/raft ./test/e2e
-	$(GO) test -run '^$$' -bench 'RequestCost|PostCost|RulesCost|DownloadCost|Upload|EventDelay|ResponseLog' -benchtime 1x -timeout 1h ./haproxy
+	$(GO) test -run '^$$' -bench 'RequestCost|PostCost|OptionCost|RulesCost|DownloadCost|Upload|EventDelay|ResponseLog' -benchtime 1x -timeout 1h ./haproxy
 
 .PHONY: bench-autoscale
 bench-autoscale: ## the figures of the autoscaling policy, with the traces in the folder DOPROXY_TRACES
